@@ -6,7 +6,7 @@
 #[expect(clippy::disallowed_methods, reason = "cargo describes the target in variables")]
 fn main() {
     let is = |name: &str, value: &str| {
-        std::env::var(format!("CARGO_{name}")).is_ok_and(|it| it == value)
+        std::env::var(format!("CARGO_{name}")).is_ok_and(|actual| actual == value)
     };
     let is_linux = is("CFG_TARGET_OS", "linux") && is("CFG_TARGET_ENV", "gnu");
     let runs_programs = is_linux && is("CFG_TARGET_ARCH", "x86_64") && !is("CFG_MADSIM", "");

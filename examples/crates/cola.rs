@@ -78,7 +78,9 @@ impl Document for Notes {
                     self.text.insert(at, *letter);
                 }
             }
-            Update::Erased(it) => erase(&mut self.text, self.replica.integrate_deletion(it)),
+            Update::Erased(deletion) => {
+                erase(&mut self.text, self.replica.integrate_deletion(deletion))
+            }
         }
         // One pass over the backlog may unblock more of it.
         while let Some((text, at)) = self.replica.backlogged_insertions().next() {

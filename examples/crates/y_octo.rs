@@ -49,7 +49,8 @@ impl<const EDITS: u8> Document for Notes<EDITS> {
     const DELIVERY: Delivery = if EDITS == UNORDERED { Delivery::Once } else { Delivery::Causal };
 
     fn edits() -> impl Strategy<Value = Edit> {
-        let typed = |word: &'static str| (0..8u64, word).prop_map(|(at, it)| Edit::Type(at, it));
+        let typed =
+            |word: &'static str| (0..8u64, word).prop_map(|(at, text)| Edit::Type(at, text));
         match EDITS {
             MAP => (0..3u8, any::<u8>()).prop_map(|(key, value)| Edit::Set(key, value)).boxed(),
             WORDS => typed("[a-z]{1,3}").boxed(),
@@ -84,7 +85,8 @@ impl<const EDITS: u8> Document for Notes<EDITS> {
     }
 
     fn content(&self) -> String {
-        let mut pairs: Vec<_> = self.map.iter().map(|(key, it)| format!("{key}={it}")).collect();
+        let mut pairs: Vec<_> =
+            self.map.iter().map(|(key, value)| format!("{key}={value}")).collect();
         pairs.sort();
         let refused = self.refused.as_ref().map_or(String::new(), |why| format!(" ({why})"));
         format!("'{}' {{{}}}{refused}", self.text, pairs.join(" "))

@@ -31,7 +31,9 @@ fuzz_target!(init: check_seeds(), |bytes: &[u8]| {
         match step {
             LoadStep::Map { range, protection, offset } => {
                 assert!(!range.is_empty() && range.start % PAGE == 0, "{step:x?}");
-                let is_inside = |it: &Range<usize>| it.start <= range.start && range.end <= it.end;
+                let is_inside = |outer: &Range<usize>| {
+                    outer.start <= range.start && range.end <= outer.end
+                };
                 assert!(AREAS.iter().any(is_inside), "{step:x?}");
                 if let Some(offset) = offset {
                     assert!(offset % PAGE == 0 && offset + range.len() <= bytes.len(), "{step:x?}");

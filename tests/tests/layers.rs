@@ -45,7 +45,9 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
     let first_word = |text: &str| -> String {
         text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
     };
-    let layer = |module: &str| layers.iter().position(|it| it.split(' ').any(|it| it == module));
+    let layer = |module: &str| {
+        layers.iter().position(|layer| layer.split(' ').any(|listed| listed == module))
+    };
     let own = layer(&first_word(file)).unwrap_or_else(|| panic!("{file} is in no layer"));
     let depth = file.trim_end_matches("/mod.rs").split('/').count();
     // The closing lines of the enclosing inline modules, as rustfmt indents them.

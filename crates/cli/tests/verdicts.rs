@@ -62,7 +62,7 @@ fn values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> {
 fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     let text = fs::read_to_string(file).expect("a system");
     let fixed = values(&text, "fixed by")
-        .map(|it| (format!("{name}-fixed"), format!("# exit: 0\n# env: {it}")));
+        .map(|variable| (format!("{name}-fixed"), format!("# exit: 0\n# env: {variable}")));
     let is_quick = values(&text, "tier").any(|tier| tier == "default");
     let trial = |(name, comments): (String, String)| {
         let file = file.to_owned();
@@ -78,8 +78,10 @@ fn run(file: &Path, comments: &str) -> Result<(), Failed> {
     common::copy(file.parent().ok_or("expected a directory")?, copy.path());
 
     let mut command = common::tribunal(&["test"]);
-    command.args(file.file_name()).args(values(comments, "flags").flat_map(|it| it.split(' ')));
-    command.envs(values(comments, "env").filter_map(|it| it.split_once('=')));
+    command
+        .args(file.file_name())
+        .args(values(comments, "flags").flat_map(|flags| flags.split(' ')));
+    command.envs(values(comments, "env").filter_map(|variable| variable.split_once('=')));
     let ran = common::run(command.current_dir(&copy));
     let output = ran.out + &ran.err;
 

@@ -13,7 +13,8 @@ fn main() {
     let output = PathBuf::from(var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("loader");
     // An empty loader makes programs unsupported, and leaves the rest of the crate working.
     std::fs::write(&output, []).expect("OUT_DIR is writable");
-    let Some(target) = var_os("TARGET").filter(|it| it == "x86_64-unknown-linux-gnu") else {
+    let Some(target) = var_os("TARGET").filter(|target| target == "x86_64-unknown-linux-gnu")
+    else {
         return;
     };
     let mut rustc = Command::new(var_os("RUSTC").expect("cargo sets RUSTC"));

@@ -172,7 +172,7 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
     let failures = Failures { subject: &OnEngine { scenario, narrow: on_heap }, budget, report };
     let shrink = |finding: &_| {
         let case = failures.explain(finding, Some(&Effort::default()))?;
-        let case = case.filter(|it| reproduces(scenario, &it.repro, &it.anomaly.signature()));
+        let case = case.filter(|case| reproduces(scenario, &case.repro, &case.anomaly.signature()));
         Ok(case.map(|case| if found.is_seeded { case } else { case.without_origin() }))
     };
     let Some((_, Ok(Some(failure)))) = failures.save_each(&drafts, shrink).next() else {
@@ -221,7 +221,9 @@ fn package() -> PathBuf {
     };
     let package = start.ancestors().find(|directory| {
         let manifest = fs::read_to_string(directory.join("Cargo.toml")).ok();
-        manifest.and_then(|text| text.parse().ok()).is_some_and(|it| !is_fuzz_package(&it))
+        manifest
+            .and_then(|text| text.parse().ok())
+            .is_some_and(|manifest| !is_fuzz_package(&manifest))
     });
     package.unwrap_or(&start).to_owned()
 }

@@ -86,13 +86,17 @@ where
 }
 
 /// Decodes an input and runs a handler on it. Returns false if it cannot be decoded.
-fn try_handle<T, V, R>(it: &Written, cx: &mut Cx<R>, handle: impl FnOnce(T, &mut Cx<V>)) -> bool
+fn try_handle<T, V, R>(
+    written: &Written,
+    cx: &mut Cx<R>,
+    handle: impl FnOnce(T, &mut Cx<V>),
+) -> bool
 where
     T: DeserializeOwned,
     V: Node,
     R: Node<Op = V::Op, Ret = V::Ret, Msg = Written, Record = Written, Timer = Written>,
 {
-    it.read().map(|it| run_handler(cx, |cx| handle(it, cx))).is_ok()
+    written.read().map(|value| run_handler(cx, |cx| handle(value, cx))).is_ok()
 }
 
 fn encode_effect<V, R>(effect: Effect<V>) -> Effect<R>
@@ -168,8 +172,12 @@ where
     fn on_message(&mut self, from: NodeId, message: Written, cx: &mut Cx<Self>) {
         let decoded = match &mut self.version {
             Version::Nothing => true,
-            Version::Old(old) => try_handle(&message, cx, |it, cx| old.on_message(from, it, cx)),
-            Version::New(new) => try_handle(&message, cx, |it, cx| new.on_message(from, it, cx)),
+            Version::Old(old) => {
+                try_handle(&message, cx, |message, cx| old.on_message(from, message, cx))
+            }
+            Version::New(new) => {
+                try_handle(&message, cx, |message, cx| new.on_message(from, message, cx))
+            }
         };
         if !decoded {
             cx.mark("a message of the other version was not understood");
@@ -180,8 +188,8 @@ where
         // The running version set this timer, so it always decodes.
         let _decoded = match &mut self.version {
             Version::Nothing => true,
-            Version::Old(old) => try_handle(&timer, cx, |it, cx| old.on_timer(it, cx)),
-            Version::New(new) => try_handle(&timer, cx, |it, cx| new.on_timer(it, cx)),
+            Version::Old(old) => try_handle(&timer, cx, |timer, cx| old.on_timer(timer, cx)),
+            Version::New(new) => try_handle(&timer, cx, |timer, cx| new.on_timer(timer, cx)),
         };
     }
 }

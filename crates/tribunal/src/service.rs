@@ -256,7 +256,8 @@ impl test_runner::Test for ServiceTest<'_> {
     #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
     fn settings(&self) -> Settings {
         let Test { seeds, violated, shrink, manifest, repros, .. } = *self.test;
-        let except = self.options.ignore.iter().map(|(it, text)| signature::pattern(it, text));
+        let except =
+            self.options.ignore.iter().map(|(pattern, text)| signature::pattern(pattern, text));
         let budget = Budget { except: except.collect(), ..Budget::seeds(seeds) };
         Settings {
             budget: test_runner::overrides::apply(budget, !violated),
@@ -276,7 +277,7 @@ impl test_runner::Test for ServiceTest<'_> {
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), Error> {
         if let Some(kind) =
-            budget.narrow.faults.and_then(|it| it.without(service::ALL_KINDS).all().next())
+            budget.narrow.faults.and_then(|faults| faults.without(service::ALL_KINDS).all().next())
         {
             return Err(Error::Unsupported(format!(
                 "the fault {kind} is not available for a service"
@@ -305,7 +306,8 @@ impl test_runner::Test for ServiceTest<'_> {
             words: Vec<String>,
             here: std::path::PathBuf,
         }
-        let Command { words, here } = serde_json::from_str(command).map_err(|it| it.to_string())?;
+        let Command { words, here } =
+            serde_json::from_str(command).map_err(|error| error.to_string())?;
         let (service, engine) = self.declare(false, None).map_err(|error| error.to_string())?;
         let ready =
             std::env::set_current_dir(here).and_then(|()| process_pool::child::print_to_stdin());

@@ -105,8 +105,10 @@ impl test_runner::Test for StoreTest<'_> {
             let why = "--faults and --except are not available for a store: see `Sweep::ignore`";
             return Err(Error::Unsupported(why.to_owned()));
         }
-        store::with_subject(self.name, self.sweep, &budget, &mut |it| work(it, budget.clone()))
-            .map_err(Error::Internal)
+        store::with_subject(self.name, self.sweep, &budget, &mut |subject| {
+            work(subject, budget.clone())
+        })
+        .map_err(Error::Internal)
     }
 
     fn serve_cases(&self) -> io::Result<()> {
@@ -116,11 +118,12 @@ impl test_runner::Test for StoreTest<'_> {
     #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
     fn debug(&self, path: &Path) -> StdResult<Verdict, String> {
         let crash = std::env::var(process_pool::test_program::CRASH).ok();
-        store::debug(self.name, self.sweep, path, crash.and_then(|it| it.parse().ok()))
+        store::debug(self.name, self.sweep, path, crash.and_then(|crash| crash.parse().ok()))
     }
 
     fn legacy_command(&self, command: &str) -> StdResult<u8, String> {
-        let command: LegacyCommand = serde_json::from_str(command).map_err(|it| it.to_string())?;
+        let command: LegacyCommand =
+            serde_json::from_str(command).map_err(|error| error.to_string())?;
         let mut result = Ok((0, String::new()));
         store::with_subject(self.name, self.sweep, &Budget::seeds(0), &mut |subject| {
             result = command.run(self.name, subject.cases());

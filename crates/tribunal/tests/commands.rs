@@ -82,7 +82,10 @@ fn is_fixed() -> bool {
 
 fn unique(history: &History<u8, u8>) -> Verdict {
     let (mut seen, operations) = (BTreeSet::new(), history.operations());
-    match operations.iter().any(|it| matches!(it.outcome, Outcome::Ok(n) if !seen.insert(*n))) {
+    match operations
+        .iter()
+        .any(|operation| matches!(operation.outcome, Outcome::Ok(n) if !seen.insert(*n)))
+    {
         true => Verdict::violated("counter", "given twice", "a number"),
         false => Verdict::Holds,
     }
@@ -128,7 +131,7 @@ impl KeyValue for Files {
         fs::write(directory.join("format"), "1")?;
         [directory.join("format"), directory.into()]
             .iter()
-            .try_for_each(|it| fs::File::open(it)?.sync_all())?;
+            .try_for_each(|path| fs::File::open(path)?.sync_all())?;
         Ok(Self(directory.to_owned()))
     }
     fn apply(&mut self, batch: &Batch) -> tribunal::store::Result {

@@ -41,7 +41,7 @@ pub async fn run(job: Job) -> io::Result<()> {
     tokio::time::sleep(Duration::from_secs_f64(job.seconds)).await;
     let events = fs::read_to_string(ledger())?;
     let mut events = events.lines().flat_map(str::parse::<Value>);
-    if job.fails_once && !events.any(|it| it["event"] == "fail" && it["job"] == job.id) {
+    if job.fails_once && !events.any(|event| event["event"] == "fail" && event["job"] == job.id) {
         log("fail", &job, &run)?;
         return Err(io::Error::other(format!("the first attempt of job {} fails", job.id)));
     }

@@ -48,9 +48,9 @@ fn the_restart_after_a_short_crash_ties_with_no_other_event() {
 #[test]
 fn the_request_of_a_call_that_has_ended_is_not_duplicated() {
     assert_replays(|world| {
-        assert!(world.arrival().is_some_and(|it| it.can_duplicate));
+        assert!(world.arrival().is_some_and(|arrival| arrival.can_duplicate));
         world.disturb(0, |after| Kind::ClientCrash { after }, 0);
         world.step();
-        assert!(world.arrival().is_some_and(|it| !it.can_duplicate));
+        assert!(world.arrival().is_some_and(|arrival| !arrival.can_duplicate));
     });
 }

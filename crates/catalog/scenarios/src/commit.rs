@@ -99,7 +99,9 @@ pub fn in_doubt<N: Commit>(scene: &dyn ClusterView<N>) -> Vec<Pending> {
     let at = |node| {
         let in_doubt: Vec<TxId> = match scene.state(node) {
             Some(state) => state.view().in_doubt,
-            None => N::durable(scene.durable(node)).prepared.iter().map(|it| it.tx).collect(),
+            None => {
+                N::durable(scene.durable(node)).prepared.iter().map(|record| record.tx).collect()
+            }
         };
         in_doubt.into_iter().map(move |tx| Pending::new("in_doubt", (node, tx)))
     };

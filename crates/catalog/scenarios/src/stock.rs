@@ -183,7 +183,7 @@ where
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let views: Vec<View> = crate::views(scene).map(|(_, view)| view).collect();
         let runs = |request| views.iter().any(|view| view.running.contains(request));
-        let orphans = views.iter().flat_map(|view| &view.locked).filter(|it| !runs(it));
+        let orphans = views.iter().flat_map(|view| &view.locked).filter(|holder| !runs(holder));
         orphans.map(|request| Pending::new("orphan_lock", request)).collect()
     }
 

@@ -59,7 +59,7 @@ impl Check {
             let text = error.to_string();
             text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()
         })?;
-        if check.against.format.replace(Format::Json).is_some_and(|it| it != Format::Json) {
+        if check.against.format.replace(Format::Json).is_some_and(|given| given != Format::Json) {
             return Err("--format: the history is always JSON".into());
         }
         check.flags = shell_words::join(words);
@@ -87,7 +87,8 @@ impl Check {
         }
         // These workloads rarely have several objects, and often have request ids. The `place`
         // changes the signature, so that shrinking cannot cross from one reading to the other.
-        if self.against.checker.is_some_and(|it| matches!(it.name, "bank" | "unique-ids")) {
+        if self.against.checker.is_some_and(|checker| matches!(checker.name, "bank" | "unique-ids"))
+        {
             if let Verdict::Violated(anomaly) = &mut judgement.verdict {
                 anomaly.place = "keys as request ids".into();
                 anomaly.message += "\n  No key repeats, so the keys were read as request ids.";
@@ -105,7 +106,7 @@ impl Check {
     /// Returns whether the model has states in which a healthy system refuses a function.
     pub fn may_refuse(&self, function: &str) -> bool {
         let judge = self.against.model.or(self.against.checker);
-        let conditional: &[&str] = match judge.map_or("", |it| it.name) {
+        let conditional: &[&str] = match judge.map_or("", |judge| judge.name) {
             "cas-register" => &["cas"],
             "queue" | "total-queue" => &["dequeue", "deq", "remove"],
             "stack" => &["pop", "remove"],
@@ -122,7 +123,7 @@ impl Check {
     pub fn must_refuse(&self, function: &str, text: &str) -> bool {
         self.may_refuse(function)
             && matches!(function, "cas" | "acquire" | "release")
-            && self.judge(text).is_ok_and(|it| it.verdict.is_violated())
+            && self.judge(text).is_ok_and(|finding| finding.verdict.is_violated())
     }
 
     /// Checks a history under one reading of its keys.
@@ -250,7 +251,7 @@ fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), 
                 Value::List(step) => step
                     .first()
                     .and_then(Value::name)
-                    .is_some_and(|it| it.trim_start_matches(':').starts_with('r')),
+                    .is_some_and(|name| name.trim_start_matches(':').starts_with('r')),
                 _ => false,
             };
             let only_reads = matches!(&line.value, Value::List(steps) if steps.iter().all(is_read));

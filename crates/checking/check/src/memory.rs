@@ -34,7 +34,7 @@ pub(crate) struct Limit {
 
 impl Limit {
     pub(crate) fn new(mebibytes: Option<usize>) -> Self {
-        let given = mebibytes.map(|it| (it as u64).saturating_mul(MIB));
+        let given = mebibytes.map(|size| (size as u64).saturating_mul(MIB));
         let container = number("/sys/fs/cgroup/memory.max", "")
             .or_else(|| number("/sys/fs/cgroup/memory/memory.limit_in_bytes", ""));
         let machine = number("/proc/meminfo", "MemAvailable:").map(|kib| kib << 10);
@@ -57,7 +57,7 @@ impl Limit {
         let resident = given.into_iter().chain(self.free).min();
         let limits = [("RssAnon:", resident), ("VmData:", self.mapped)];
         let limits =
-            limits.map(|(name, room)| (name, room.map(|it| it.saturating_add(status(name)))));
+            limits.map(|(name, room)| (name, room.map(|room| room.saturating_add(status(name)))));
         let (sender, receiver) = mpsc::channel();
         let worker =
             thread::Builder::new().stack_size(STACK).spawn(move || drop(sender.send(work())));
@@ -69,7 +69,10 @@ impl Limit {
                     std::panic::resume_unwind(worker.join().err()?)
                 }
                 Err(RecvTimeoutError::Timeout) => {
-                    if limits.iter().any(|(name, most)| most.is_some_and(|it| status(name) > it)) {
+                    if limits
+                        .iter()
+                        .any(|(name, most)| most.is_some_and(|limit| status(name) > limit))
+                    {
                         return None;
                     }
                 }

@@ -389,7 +389,8 @@ pub fn readers(format: Format, text: &str) -> Vec<String> {
     // Only parsing matters here, so skip the search.
     terms.options.budget.steps = Some(0);
     let all = [("--model", MODELS), ("--txn", TXNS), ("--checker", CHECKERS)];
-    let all = all.into_iter().flat_map(|(flag, judges)| judges.iter().map(move |it| (flag, it)));
+    let all =
+        all.into_iter().flat_map(|(flag, judges)| judges.iter().map(move |judge| (flag, judge)));
     let lines: Vec<_> = read(format, text).take(FIRST_LINES).map_while(Result::ok).collect();
     let fits = |judge: &Judge| {
         let opinion = judge.judge(&terms, Box::new(lines.iter().cloned().map(Ok)));

@@ -125,7 +125,7 @@ fn find_run(dir: &Path, depth: u8, notes: &mut Vec<String>) -> Result<Option<Pat
     }
     let entries = fs::read_dir(dir);
     let entries = entries.map_err(|error| Refused::file(format!("{}: {error}", dir.display())))?;
-    let below = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|it| it.is_dir()));
+    let below = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let mut below: Vec<PathBuf> = below.map(|entry| entry.path()).filter(|_| depth > 0).collect();
     below.sort_dyn_by(Ord::cmp);
     // Runs are named by their times, so the newest is last.
@@ -153,8 +153,8 @@ fn is_timestamp(run: &Path) -> bool {
 /// string if there is no log.
 fn log_head(run: &Path) -> String {
     let mut head = Vec::new();
-    let read =
-        File::open(run.join("jepsen.log")).and_then(|it| it.take(LOG_HEAD).read_to_end(&mut head));
+    let read = File::open(run.join("jepsen.log"))
+        .and_then(|log| log.take(LOG_HEAD).read_to_end(&mut head));
     read.map(|_| String::from_utf8_lossy(&head).into_owned()).unwrap_or_default()
 }
 

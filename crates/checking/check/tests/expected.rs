@@ -35,7 +35,7 @@ fn hold(folder: &Path) {
         };
         let wanted: Vec<u8> = match verdict.strip_prefix('!') {
             Some(wrong) => {
-                (check::HOLDS..=check::UNKNOWN).filter(|it| *it != code(wrong)).collect()
+                (check::HOLDS..=check::UNKNOWN).filter(|other| *other != code(wrong)).collect()
             }
             None => verdict.split('|').map(code).collect(),
         };

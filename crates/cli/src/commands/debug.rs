@@ -72,7 +72,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             let test = match unclaimed::is_of_system(&header) {
                 true => systems::of_case(&path, name)?,
                 false if unclaimed::is_of_command(name) => notes::find(&path, name)?.test,
-                false => cases::test_of(&path, name, |it| debug_flags(it, &arguments.with))?,
+                false => cases::test_of(&path, name, |test| debug_flags(test, &arguments.with))?,
             };
             let debugged = test.command(Role::Debug);
             command.arg(debugged.get_program()).args(debugged.get_args());

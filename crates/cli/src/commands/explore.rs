@@ -64,7 +64,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut chosen: Vec<&dyn AnyScenario> = if arguments.scenarios.is_empty() {
         registry.iter().map(|scenario| &**scenario).collect()
     } else {
-        let find = |name: &String| find(registry, name).map_err(|it| test::with_hint(it, name));
+        let find =
+            |name: &String| find(registry, name).map_err(|error| test::with_hint(error, name));
         arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?
     };
     if arguments.scenarios.is_empty() {
@@ -72,7 +73,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let engine = arguments.engine.as_deref();
     check_strategy(arguments)?;
-    if let Some(kind) = arguments.faults.and_then(|it| it.only(Faults::SERVICE).all().next()) {
+    if let Some(kind) =
+        arguments.faults.and_then(|faults| faults.only(Faults::SERVICE).all().next())
+    {
         return Err(Failure::usage(format!("only services and programs have the fault {kind}")));
     }
     if let Some(other) = engine.filter(|engine| engines::is_non_heap(engine)) {
@@ -113,7 +116,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let code = run_campaigns(&chosen, arguments, engine.as_ref(), &stop, &mut outputs);
     // The scenarios that an error or an interruption has cut off must not look as if they passed.
     for scenario in &chosen[outputs.cases.len()..] {
-        let why = code.as_ref().err().map_or("interrupted".into(), |it| it.message.clone());
+        let why = code.as_ref().err().map_or("interrupted".into(), |error| error.message.clone());
         outputs.cases.push(junit::Case::of_test(&scenario.name(), Err(why), Default::default()));
     }
     let written = junit::write(arguments.output.junit.as_deref(), &outputs.cases);

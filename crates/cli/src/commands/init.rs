@@ -191,7 +191,7 @@ fn from_compose(path: &Path) -> Result<u8, Failure> {
     }
     print_line(format!("  edit     to check results, name a short script as `journey` in {file}"))?;
     let [test, client] =
-        [0, 1].map(|it| draft.files[it].0.file_name().unwrap_or_default().display());
+        [0, 1].map(|index| draft.files[index].0.file_name().unwrap_or_default().display());
     print_line("  ignore   list target in .gitignore")?;
     print_line(format!(
         "           list target, tests/repros, {test} and {client} in .dockerignore"
@@ -214,7 +214,7 @@ fn from_compose(path: &Path) -> Result<u8, Failure> {
 fn manifest(template: &str, tribunal: &Source) -> String {
     let source = tribunal.to_string();
     let text =
-        TEMPLATE_SOURCES.iter().fold(template.to_owned(), |it, old| it.replace(old, &source));
+        TEMPLATE_SOURCES.iter().fold(template.to_owned(), |text, old| text.replace(old, &source));
     match tribunal {
         Source::Version(..) => {
             ["cli", "kernel", "service", "store"].iter().fold(text, |text, name| {

@@ -96,7 +96,9 @@ fn help_template() -> String {
     let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
     for (heading, names) in GROUPS {
         let mut group = clap::Command::new(heading).disable_help_subcommand(true);
-        for (order, command) in names.iter().filter_map(|it| all.find_subcommand(it)).enumerate() {
+        for (order, command) in
+            names.iter().filter_map(|name| all.find_subcommand(name)).enumerate()
+        {
             group = group.subcommand(command.clone().display_order(order));
         }
         let list = group.help_template("{subcommands}").render_help();

@@ -95,8 +95,8 @@ fn events(replay: &Replay) -> &[TraceEvent] {
 
 /// Prints one machine's log, and returns the exit code.
 fn print_log(replay: &Replay, machine: &str) -> Result<u8, Failure> {
-    let is_it = |name: &String| name.replace(' ', "-") == machine.replace(' ', "-");
-    let Some(node) = replay.names.iter().position(is_it) else {
+    let is_named = |name: &String| name.replace(' ', "-") == machine.replace(' ', "-");
+    let Some(node) = replay.names.iter().position(is_named) else {
         let names = replay.names.join(", ");
         return Err(Failure::usage(format!("--log {machine}: expected one of {names}")));
     };

@@ -94,7 +94,9 @@ fn decisive_events(why: &Why) -> Vec<String> {
     let Some(Turning { before, after }) = why.turning else { return Vec::new() };
     let line = |prefix, event| format!("             {prefix}{}", describe(event, &why.names));
     match why.events.get(before.events..after.events).unwrap_or_default() {
-        [] => Vec::from_iter(why.events.get(before.events).map(|it| line("just before: ", it))),
+        [] => {
+            Vec::from_iter(why.events.get(before.events).map(|event| line("just before: ", event)))
+        }
         events => events.iter().map(|event| line("", event)).collect(),
     }
 }

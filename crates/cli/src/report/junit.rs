@@ -26,7 +26,9 @@ pub(crate) struct Case {
 impl Case {
     pub(crate) fn of_test(name: &str, result: Result<&Searched, String>, time: Duration) -> Self {
         let (problem, output) = match result {
-            Ok(it) => ((!it.passes).then(|| it.verdict.clone()), it.text.clone()),
+            Ok(searched) => {
+                ((!searched.passes).then(|| searched.verdict.clone()), searched.text.clone())
+            }
             Err(why) => (Some(Verdict::Unknown(why.clone())), why),
         };
         Self { name: name.to_owned(), problem, output, time }

@@ -73,7 +73,9 @@ pub(crate) trait ShardResult: Serialize + DeserializeOwned {
     /// Returns whether any of these files has such a result.
     fn is_in(files: &[PathBuf]) -> bool {
         let mut texts = files.iter().flat_map(std::fs::read_to_string);
-        texts.any(|text| lines(&text).any(|(_, it)| it.is_ok_and(|it| it["kind"] == Self::KIND)))
+        texts.any(|text| {
+            lines(&text).any(|(_, line)| line.is_ok_and(|record| record["kind"] == Self::KIND))
+        })
     }
 }
 
@@ -144,7 +146,7 @@ impl<T: ShardResult> Shards<T> {
             let (own, others) = (Self::command(&arguments), Self::command(&self.arguments));
             return Err(format!("this shard ran `{own}`, but the others ran `{others}`"));
         }
-        for other in self.results.iter().filter(|it| it.scenario() == result.scenario()) {
+        for other in self.results.iter().filter(|other| other.scenario() == result.scenario()) {
             let (this, that) = (result.shard(), other.shard());
             if this.of() != that.of() {
                 return Err(format!("this is shard {this}, but another file has shard {that}"));
@@ -165,7 +167,10 @@ impl<T: ShardResult> Shards<T> {
     pub(crate) fn check_complete(&self, enough: impl Fn(&[&T]) -> bool) -> Result<(), Failure> {
         let Some(one) = self.results.first() else { return Ok(()) };
         let is_missing = |shard: &Shard| {
-            let own = self.results.iter().filter(|it| it.shard() == *shard && !it.is_interrupted());
+            let own = self
+                .results
+                .iter()
+                .filter(|result| result.shard() == *shard && !result.is_interrupted());
             !enough(&own.collect::<Vec<_>>())
         };
         let missing: Vec<Shard> = one.shard().all().filter(is_missing).collect();
@@ -238,15 +243,15 @@ impl Shards<ScenarioResult> {
     pub(crate) fn check(&self, scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
         let names: Vec<_> = scenarios.iter().map(|scenario| scenario.name()).collect();
         self.check_complete(|own| {
-            names.iter().all(|name| own.iter().any(|it| it.scenario == *name))
+            names.iter().all(|name| own.iter().any(|result| result.scenario == *name))
         })
     }
 
     /// Merges a scenario's shards into one report. Returns `None` if any is missing.
     pub(crate) fn report(&self, scenario: &dyn AnyScenario, budget: &Budget) -> Option<Report> {
         let name = scenario.name();
-        let own = self.results.iter().filter(|it| it.scenario == name);
-        let shares: Vec<_> = own.map(|it| it.share.clone()).collect();
+        let own = self.results.iter().filter(|result| result.scenario == name);
+        let shares: Vec<_> = own.map(|result| result.share.clone()).collect();
         explorer::merge(scenario, budget, &shares).ok()
     }
 }

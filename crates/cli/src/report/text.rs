@@ -241,7 +241,8 @@ pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> 
 
     let flags = repro::origin(&exhibit.repro)?;
     let file = system.map(|file| paste::relative(file).display().to_string());
-    let mut words = file.as_ref().map_or(vec!["explore", &exhibit.scenario], |it| vec!["test", it]);
+    let mut words =
+        file.as_ref().map_or(vec!["explore", &exhibit.scenario], |file| vec!["test", file]);
     words.extend(flags.iter().map(String::as_str));
     // A test's name implies its engine.
     Some(paste::line(words.strip_suffix(&["--engine", "service"]).unwrap_or(&words)))

@@ -64,7 +64,8 @@ pub(crate) fn open_with<'a>(
     }
     if tests::is_test_engine(header.engine.as_deref()) && find(registry, scenario).is_err() {
         let test = TestProgram { pinned, ..test_of(&saved.path, scenario, |_| Ok(Vec::new()))? };
-        let target = test.program.ancestors().find(|it| it.join("CACHEDIR.TAG").is_file());
+        let target =
+            test.program.ancestors().find(|directory| directory.join("CACHEDIR.TAG").is_file());
         let target = paste::relative(target.unwrap_or(Path::new("target")));
         return Ok(Opened { saved, header, cases: Box::new(test), target, system: None });
     }
@@ -123,7 +124,9 @@ impl Opened<'_> {
             return Ok(());
         }
         print_line(match write(&self.target.join(PAGES)) {
-            Ok(it) => it.describe(&it.path.to_string_lossy(), &paste::line(&[])).join("\n"),
+            Ok(folder) => {
+                folder.describe(&folder.path.to_string_lossy(), &paste::line(&[])).join("\n")
+            }
             Err(error) => format!("  files    not written: {error}"),
         })
     }

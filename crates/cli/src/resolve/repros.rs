@@ -96,7 +96,7 @@ pub(crate) fn warn_about_open(scenario: &dyn AnyScenario, engine: On<'_>) {
             && header.engine.as_deref() == engine.map(|engine| engine.name());
         let text = repro::read(&path).ok().filter(|_| is_here);
         let replay = text.and_then(|text| scenario.replay_once(engine, &path, &text).ok());
-        if let Some(anomaly) = replay.as_ref().and_then(|it| it.outcome.verdict.anomaly()) {
+        if let Some(anomaly) = replay.as_ref().and_then(|replay| replay.outcome.verdict.anomaly()) {
             note!("warning: the saved case {} still fails: {anomaly}", path.display());
         }
     }

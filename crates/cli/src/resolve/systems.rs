@@ -16,7 +16,7 @@ pub(crate) fn open(file: &Path) -> Result<TestProgram, Failure> {
         )));
     }
     let absolute = std::fs::metadata(file).and_then(|_| std::path::absolute(file));
-    let package = absolute.and_then(|it| it.parent().unwrap_or(&it).canonicalize());
+    let package = absolute.and_then(|path| path.parent().unwrap_or(&path).canonicalize());
     let package = package.map_err(|error| {
         Failure::file(format!("{shown}: {error}: `tribunal init --programs` writes an example"))
     })?;
@@ -31,8 +31,10 @@ pub(crate) fn open(file: &Path) -> Result<TestProgram, Failure> {
 /// Returns the test of a saved case: the nearest file of this name above the case, or above the
 /// current directory.
 pub(crate) fn of_case(case: &Path, name: &str) -> Result<TestProgram, Failure> {
-    let starts: Vec<_> = [case, ".".as_ref()].iter().flat_map(|it| it.canonicalize()).collect();
-    let mut files = starts.iter().flat_map(|it| it.ancestors()).map(|it| it.join(name));
+    let starts: Vec<_> =
+        [case, ".".as_ref()].iter().flat_map(|start| start.canonicalize()).collect();
+    let mut files =
+        starts.iter().flat_map(|start| start.ancestors()).map(|directory| directory.join(name));
     let file = files.find(|file| file.file_name() == Some(name.as_ref()) && file.is_file());
     let missing =
         || format!("{}: this case belongs to {name:?}: run this beside that file", case.display());

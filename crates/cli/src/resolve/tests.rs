@@ -15,7 +15,10 @@ pub(crate) fn is_test_engine(engine: Option<&str>) -> bool {
 /// Returns the package that contains `path`.
 pub(crate) fn package_of(path: &Path) -> Option<PathBuf> {
     let absolute = path.canonicalize().ok()?;
-    absolute.ancestors().find(|it| it.join("Cargo.toml").is_file()).map(Path::to_owned)
+    absolute
+        .ancestors()
+        .find(|directory| directory.join("Cargo.toml").is_file())
+        .map(Path::to_owned)
 }
 
 /// Builds a package's tests with these cargo flags, and returns the one with this path. If there is
@@ -39,16 +42,19 @@ pub(crate) fn build(
     })?;
     // A library and a binary can have the same name.
     let target = name.split("::").next().unwrap_or(name);
-    let named = built.into_iter().filter(|it| it.target.name.replace('-', "_") == target);
-    let tests =
-        named.filter(|it| it.profile.test).filter_map(|it| it.executable).map(|it| TestProgram {
+    let named =
+        built.into_iter().filter(|artifact| artifact.target.name.replace('-', "_") == target);
+    let tests = named
+        .filter(|artifact| artifact.profile.test)
+        .filter_map(|artifact| artifact.executable)
+        .map(|executable| TestProgram {
             pinned: None,
-            program: it.into(),
+            program: executable.into(),
             package: Some(package.to_owned()),
             ..TestProgram::own(name)
         });
     for test in tests.filter(TestProgram::exists) {
-        match test.start(Role::Subject, |it| _ = it.stderr(Stdio::null())) {
+        match test.start(Role::Subject, |command| _ = command.stderr(Stdio::null())) {
             Ok(_) => return Ok(test),
             Err(exit) => {
                 missing.message += &format!(

@@ -65,7 +65,7 @@ pub(crate) fn target() -> PathBuf {
     };
     process_pool::build::target_directory()
         .filter(is_home)
-        .map_or("target".into(), |it| relative(&it))
+        .map_or("target".into(), |target| relative(&target))
 }
 
 /// Returns a path relative to the current directory, if it is inside that.

@@ -16,7 +16,7 @@ fn a_focused_failure_is_found_again_by_its_command_and_by_shards() {
 
     for flags in ["", " --no-focus"] {
         let whole = json(&typed(&format!("{EXPLORE}{flags} --json"), &dir).exits(1));
-        let rerun = whole[1]["rerun"].as_str().and_then(|it| it.split_once(" explore "));
+        let rerun = whole[1]["rerun"].as_str().and_then(|command| command.split_once(" explore "));
         let seed = whole[0]["findings"][0]["seed"].as_str().expect("a seed");
         let printed = format!("explore {} --json", rerun.expect("a command").1);
         for again in [printed, format!("{EXPLORE}{flags} --seed {seed} --json")] {

@@ -11,7 +11,9 @@ fn interrupted(command: &mut Command, signal: &str) -> Ran {
     let pid = &child.id().to_string();
     wait_until("a second of CPU time", || {
         let time = run(Command::new("ps").args(["-o", "time=", "-p", pid])).out;
-        time.chars().take_while(|it| *it != '.').any(|it| matches!(it, '1'..='9'))
+        time.chars()
+            .take_while(|character| *character != '.')
+            .any(|digit| matches!(digit, '1'..='9'))
     });
     run(Command::new("kill").args([signal, pid, pid])).exits(0);
     child.wait_with_output().expect("it ends").into()

@@ -111,7 +111,8 @@ fn help_lists_each_command_once_in_a_group() {
 #[test]
 fn every_flag_of_explore_has_a_heading() {
     let help = ran(&["explore", "--help"]).exits(0).out;
-    let ungrouped = help.split("\n\n").find(|it| it.starts_with("Options:")).expect("--help");
+    let ungrouped =
+        help.split("\n\n").find(|section| section.starts_with("Options:")).expect("--help");
     assert_eq!(ungrouped.lines().count(), 3, "only --verbose and --help:\n{help}");
 }
 

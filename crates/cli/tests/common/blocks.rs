@@ -2,7 +2,7 @@
 
 /// Returns the language and the text of each fenced block.
 pub fn blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.split("```").skip(1).step_by(2).map(|it| it.split_once('\n').expect("a code block"))
+    text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').expect("a code block"))
 }
 
 /// Returns the first block of a guide that starts with `start`, apart from indentation.

@@ -31,7 +31,7 @@ fn without_progress(stderr: &str) -> String {
     for line in stderr.split_inclusive('\n') {
         let has = |text: &str| line.contains(text);
         let is_draft =
-            ["  saved  ", "  known  ", "  unsaved  "].iter().any(|it| line.starts_with(it));
+            ["  saved  ", "  known  ", "  unsaved  "].iter().any(|prefix| line.starts_with(prefix));
         let is_progress = has(" so far\n")
             || has(": shrinking: ")
             || has(": rerunning the case ")

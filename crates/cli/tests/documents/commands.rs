@@ -228,7 +228,7 @@ fn every_command_runs() {
                 || words.contains(&"--engine") && !words.contains(&"heap");
             if needs_engine && !cfg!(feature = "real")
                 || matches!(words[0], "debug" | "exec" | "export" | "test")
-                || ["--junit", "--compose", "--pinned"].iter().any(|it| words.contains(it))
+                || ["--junit", "--compose", "--pinned"].iter().any(|flag| words.contains(flag))
             {
                 // These need another build or other files, so only check the flags.
                 let end = words.iter().position(|word| *word == "--").unwrap_or(words.len());

@@ -72,7 +72,7 @@ fn is_quote(language: &str, block: &str) -> bool {
         _ => return false,
     };
     let forms = [Some(block.to_owned()), as_doctest(block)];
-    let is_in = |source: &String| forms.iter().flatten().any(|it| quotes(it, source, comment));
+    let is_in = |source: &String| forms.iter().flatten().any(|form| quotes(form, source, comment));
     let without_tiers = |source: &String| source.replace("#[ignore = \"slow\"]\n", "");
     read_all(paths, extension).iter().any(|source| is_in(&without_tiers(source)))
 }
@@ -115,13 +115,14 @@ fn blocks_read_by_checks() -> Vec<String> {
 #[test]
 fn a_check_covers_every_block_of_the_guides() {
     let mut pages = documents();
-    pages.retain(|(path, _)| GUIDES.iter().any(|it| path.starts_with(root().join(it))));
-    let guides = pages.iter().flat_map(|(path, text)| blocks(text).map(|it| (path.clone(), it)));
+    pages.retain(|(path, _)| GUIDES.iter().any(|guide| path.starts_with(root().join(guide))));
+    let guides =
+        pages.iter().flat_map(|(path, text)| blocks(text).map(|block| (path.clone(), block)));
     let (read, mut wrong) = (blocks_read_by_checks(), Vec::new());
     for (path, (language, block)) in guides {
         let result = match language {
             "console" if block.starts_with("$ ") => Ok(()),
-            _ if read.iter().any(|it| it == block) || is_quote(language, block) => Ok(()),
+            _ if read.iter().any(|known| known == block) || is_quote(language, block) => Ok(()),
             "toml" => validate(block),
             _ => Err(String::new()),
         };
@@ -133,7 +134,9 @@ fn a_check_covers_every_block_of_the_guides() {
 #[test]
 fn wrong_examples_are_refused() {
     let source = "//! a();\n//!\n//!     b(1); // why\n//! c();\n// d();";
-    assert!(["a(); // first\nb(1);", "b(…);\nc();"].iter().all(|it| quotes(it, source, " //")));
+    assert!(
+        ["a(); // first\nb(1);", "b(…);\nc();"].iter().all(|quote| quotes(quote, source, " //"))
+    );
     for block in ["a();\nc();", "b(2);", "c();\nd();", "(1);", "c(…);\na();"] {
         assert!(!quotes(block, source, " //"), "{block}");
     }

@@ -44,7 +44,7 @@ fn run(block: &str, dir: &mut PathBuf) {
         let printed = printed.replace(PROGRAM, "cargo run --release --");
         let report = format!("$ {line}\n{printed}{}", String::from_utf8_lossy(&output.stderr));
         let fails = ["VIOLATED", "UNKNOWN", "FAILED", "  needs  "];
-        let fails = fails.iter().any(|it| shown.contains(it));
+        let fails = fails.iter().any(|marker| shown.contains(marker));
         assert_eq!(output.status.success(), !fails, "{}\n{report}", output.status);
         let agrees = shown.is_empty() || matches(shown.trim_end(), printed.trim_end());
         assert!(agrees, "the page shows\n{shown}\nbut the command prints\n{report}");

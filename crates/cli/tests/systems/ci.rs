@@ -71,7 +71,7 @@ fn a_saved_case_that_passes_does_not_stand_for_a_new_failure() {
 
     project.expect(explore, 1, &["  saved  "]);
     assert_eq!(fs::read_to_string(&first).expect("a file"), edited.to_string());
-    let second = files(&project.path("cases")).into_iter().find(|it| *it != first);
+    let second = files(&project.path("cases")).into_iter().find(|file| *file != first);
     run(tribunal(&["replay"]).arg(second.expect("another case")).current_dir(&project.0)).exits(1);
 }
 

@@ -262,8 +262,9 @@ fn secrets_from_dotenv_reach_no_output() {
     let Ran { out, err, .. } =
         run(project.command("test").env("PATH", project.path("bin"))).exits(1);
     assert!(out.contains("shop:$DATABASE@db/shop $API_KEY and $"), "{out}");
-    let saved =
-        ["tests", "target/tribunal/view"].into_iter().flat_map(|it| files(&project.path(it)));
+    let saved = ["tests", "target/tribunal/view"]
+        .into_iter()
+        .flat_map(|folder| files(&project.path(folder)));
     for text in saved.map(|path| fs::read_to_string(path).expect("a text")).chain([out, err]) {
         assert!(!text.contains("made-up"), "{text}");
     }

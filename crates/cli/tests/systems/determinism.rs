@@ -20,8 +20,14 @@ fn a_case_does_not_look_up_the_functions_of_its_watcher() {
         let forked = text.lines().filter(|line| !line.trim_start().starts_with(&own));
         symbols.extend(forked.filter_map(|line| Some(line.split(['`', '\'']).nth(1)?.to_owned())));
     }
-    assert!(symbols.iter().any(|it| it == "pthread_create"), "no case was seen: {symbols:?}");
-    assert!(!symbols.iter().any(|it| it == "clock_gettime" || it == "syscall"), "{symbols:?}");
+    assert!(
+        symbols.iter().any(|symbol| symbol == "pthread_create"),
+        "no case was seen: {symbols:?}"
+    );
+    assert!(
+        !symbols.iter().any(|symbol| symbol == "clock_gettime" || symbol == "syscall"),
+        "{symbols:?}"
+    );
 }
 
 #[test]

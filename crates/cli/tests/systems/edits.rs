@@ -290,7 +290,7 @@ fn an_unpaced_case_loses_calls() {
     let calls: String = (1..6).map(call).collect();
     let case = old.text(&old.only_case()).replace("\"call 0\"", "\"call 3\"");
     let case = case.replace("[[case.faults]]", &format!("{calls}[[case.faults]]"));
-    let signature = case.lines().find(|it| it.starts_with("signature")).expect("a signature");
+    let signature = case.lines().find(|line| line.starts_with("signature")).expect("a signature");
     let case = case.replace(signature, "signature = 'set / lost'");
     let project = project.with("tests/repros/tribunal-toml/a.toml", case);
     project.shrink(&[]);

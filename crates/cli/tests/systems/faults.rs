@@ -134,7 +134,7 @@ fn a_refused_request_with_a_copy_may_have_taken_effect() {
     project.edit("tribunal.toml", "operations = 4", "operations = 30");
     let ran = project.run("test --faults retry").exits(1);
     let mut histories = files(&project.path("target")).into_iter();
-    let history = histories.find(|it| it.ends_with("history.jsonl")).expect("a history");
+    let history = histories.find(|path| path.ends_with("history.jsonl")).expect("a history");
     let history = fs::read_to_string(history).expect("a file");
     let copies = ran.out.matches("FAULT retry").count();
     assert!(

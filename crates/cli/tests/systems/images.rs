@@ -139,7 +139,7 @@ fn a_stale_pid_file_is_found_and_replays_for_another_user() {
     fs::remove_dir_all(project.path("target")).expect("the cache");
     crate::common::copy(&project.path(""), &other.path(""));
     let mut command = other.command(&replay);
-    if fs::metadata(other.path("")).is_ok_and(|it| it.uid() == 0) {
+    if fs::metadata(other.path("")).is_ok_and(|metadata| metadata.uid() == 0) {
         // The build directory may be closed to other users.
         fs::copy(command.get_program(), other.path("tribunal")).expect("a copy");
         std::os::unix::fs::chown(other.path(""), Some(65534), None).expect("a new owner");

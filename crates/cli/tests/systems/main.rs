@@ -209,8 +209,8 @@ fn every_command_accepts_a_saved_case() {
     let id = || {
         let smallest = files(&project.path("tests"))
             .into_iter()
-            .min_by_key(|it| it.metadata().map(|it| it.len()).ok());
-        smallest.and_then(|it| Some(it.file_stem()?.to_str()?.to_owned())).expect("a case")
+            .min_by_key(|path| path.metadata().map(|metadata| metadata.len()).ok());
+        smallest.and_then(|path| Some(path.file_stem()?.to_str()?.to_owned())).expect("a case")
     };
     project.expect(&format!("shrink {}", id()), 1, &["3 ops, 0 faults"]);
     project.expect(&format!("why {}", id()), 1, &["client 0: run 3 operations"]);
@@ -236,5 +236,8 @@ fn the_digest_depends_on_neither_the_directory_nor_the_jobs_nor_the_encoding() {
             let project = Project::new("").with("tribunal.toml", file);
             json(&project.run(&format!("test --json --jobs {jobs}")).exits(0))[0]["digest"].clone()
         });
-    assert!(digests.iter().all(|it| it.is_string() && *it == digests[0]), "{digests:?}");
+    assert!(
+        digests.iter().all(|digest| digest.is_string() && *digest == digests[0]),
+        "{digests:?}"
+    );
 }

@@ -69,14 +69,17 @@ fn every_output_has_the_messages_but_no_password_and_the_story_no_polling() {
     let trace = with_key(&format!("replay {} --trace", saved_case(&project)));
     let outputs =
         [files(&project.path("target/tribunal/view")), files(&project.path("tests"))].concat();
-    let mut texts = Vec::from_iter(outputs.iter().filter_map(|it| fs::read_to_string(it).ok()));
+    let mut texts = Vec::from_iter(outputs.iter().filter_map(|path| fs::read_to_string(path).ok()));
     texts.extend([trace, story]);
     assert_eq!(
-        texts.iter().filter(|it| it.contains("0$KEY-end") && it.contains("LLEN jobs")).count(),
+        texts
+            .iter()
+            .filter(|text| text.contains("0$KEY-end") && text.contains("LLEN jobs"))
+            .count(),
         3
     );
     assert!(
-        texts.iter().all(|it| ["sesame", "0hun", "\x1b"].iter().all(|word| !it.contains(word)))
+        texts.iter().all(|text| ["sesame", "0hun", "\x1b"].iter().all(|word| !text.contains(word)))
     );
 }
 

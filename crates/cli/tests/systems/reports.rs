@@ -136,7 +136,11 @@ fn a_lost_write_is_shown_if_the_program_then_needs_it() {
         for n in $(seq 40); do echo $n >f$n; done; touch /tmp/up; fi; sleep 1d\n'''";
     let project = Project::of_machines(machines, "sleep 3; checked", "");
     let ran = project.run("test --faults power_loss --seeds 40").exits(1);
-    assert!(ran.out.lines().any(|it| it.contains("lost #") && it.contains(" f7 ")), "{}", ran.out);
+    assert!(
+        ran.out.lines().any(|line| line.contains("lost #") && line.contains(" f7 ")),
+        "{}",
+        ran.out
+    );
     assert!(ran.out.contains("f7, which") && ran.out.contains("lost writes"), "{}", ran.out);
 }
 

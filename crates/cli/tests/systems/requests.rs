@@ -151,7 +151,7 @@ fn an_entry_of_exact_that_matches_nothing_gets_a_warning() {
 #[test]
 fn duplicates_of_requests_are_not_listed_as_untested() {
     let text = local(ADD, SHOW).run("test").exits(0).out;
-    let line = text.lines().find(|it| it.contains("not in `faults`")).expect("untested kinds");
+    let line = text.lines().find(|line| line.contains("not in `faults`")).expect("untested kinds");
     assert!(!line.contains("duplicate_request") && !line.contains("retry"), "{line}");
 }
 
@@ -161,7 +161,8 @@ fn a_secret_in_a_reply_or_the_state_is_in_no_output() {
     project.set("pass_env = ['KEY']");
     let ran = run(project.command("test").env("KEY", "open-sesame")).exits(1);
     assert!(ran.out.contains("+ $KEY"), "{}", ran.out);
-    let texts = files(&project.path("")).into_iter().filter_map(|it| fs::read_to_string(it).ok());
+    let texts =
+        files(&project.path("")).into_iter().filter_map(|path| fs::read_to_string(path).ok());
     assert!(texts.chain([ran.out, ran.err]).all(|text| !text.contains("open-sesame")));
 }
 
@@ -180,7 +181,7 @@ fn the_state_can_be_read_in_the_image_of_a_service() {
 
 #[test]
 fn mistakes_in_these_keys_are_explained() {
-    let many = (0..8).fold(ADD.to_owned(), |all, it| format!("{all}\nr{it} = 'true'"));
+    let many = (0..8).fold(ADD.to_owned(), |all, number| format!("{all}\nr{number} = 'true'"));
     for (request, state, words) in [
         (&*many, SHOW, "too many requests"),
         ("''", SHOW, "expected a command"),

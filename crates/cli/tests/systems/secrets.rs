@@ -37,9 +37,11 @@ fn assert_is_masked(token: &str) {
     };
     let mut outputs = vec![output("test --junit junit.xml --out results.jsonl")];
     let saved = files(&project.path("tests")).remove(0);
-    let id = saved.file_stem().and_then(|it| it.to_str()).expect("an id");
-    outputs.extend([format!("replay {id} --trace"), "test --seed 1".into()].map(|it| output(&it)));
-    assert!(outputs.iter().all(|it| it.contains("bad token $TOKEN")), "{outputs:#?}");
+    let id = saved.file_stem().and_then(|stem| stem.to_str()).expect("an id");
+    outputs.extend(
+        [format!("replay {id} --trace"), "test --seed 1".into()].map(|command| output(&command)),
+    );
+    assert!(outputs.iter().all(|output| output.contains("bad token $TOKEN")), "{outputs:#?}");
     for file in files(&project.path("")) {
         let text = String::from_utf8_lossy(&fs::read(&file).expect("a file")).into_owned();
         outputs.push(format!("{}\n{text}", file.display()));
@@ -81,7 +83,7 @@ fn a_signature_from_before_masking_still_matches() {
     with_name("test").exits(1);
     let saved = files(&project.path("tests")).remove(0);
     project.edit(saved.to_str().expect("a path"), "$NAME", "orders");
-    let id = saved.file_stem().and_then(|it| it.to_str()).expect("an id");
+    let id = saved.file_stem().and_then(|stem| stem.to_str()).expect("an id");
     with_name(&format!("replay {id}")).exits(1);
     project.set("expected = 'assertion / no orders are lost'");
     with_name("test").exits(0);

@@ -111,8 +111,10 @@ fn no_snapshot_outlives_a_command_that_is_killed() {
     let directory = project.path("").canonicalize().expect("a directory");
     let programs = || {
         let all = fs::read_dir("/proc").expect("/proc").flatten();
-        all.filter(|it| fs::read_link(it.path().join("cwd")).is_ok_and(|cwd| cwd == directory))
-            .count()
+        all.filter(|process| {
+            fs::read_link(process.path().join("cwd")).is_ok_and(|cwd| cwd == directory)
+        })
+        .count()
     };
     let mut command = project.command("test --seeds 100000 --jobs 1");
     let mut test = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("a process");

@@ -29,7 +29,9 @@ impl Image {
         let (gid, mut others) = match group {
             "" => {
                 let members = rows(&groups).filter(|(_, group)| {
-                    group.get(3).is_some_and(|list| list.split(',').any(|it| Some(it) == field(0)))
+                    group
+                        .get(3)
+                        .is_some_and(|list| list.split(',').any(|member| Some(member) == field(0)))
                 });
                 let gid = field(3).and_then(parse_id).unwrap_or(0);
                 (gid, members.map(|(gid, _)| gid).collect())
@@ -67,7 +69,7 @@ fn parse_id(text: &str) -> Option<u32> {
 /// Returns the id and the fields of each valid line.
 fn rows(table: &str) -> impl Iterator<Item = (u32, Vec<&str>)> {
     let lines =
-        table.lines().map(str::trim).filter(|it| !it.starts_with('#') && !it.contains('\0'));
+        table.lines().map(str::trim).filter(|line| !line.starts_with('#') && !line.contains('\0'));
     let rows = lines.map(|line| line.split(':').collect::<Vec<_>>());
     rows.filter_map(|row| Some((parse_id(row.get(2)?)?, row)))
 }

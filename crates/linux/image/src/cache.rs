@@ -112,7 +112,8 @@ impl Cache {
     /// Returns the user's cache: `$TRIBUNAL_CACHE`, `$XDG_CACHE_HOME/tribunal` or
     /// `~/.cache/tribunal`.
     pub fn user() -> Result<Self, Error> {
-        let variable = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
+        let variable =
+            |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let caches = variable("XDG_CACHE_HOME").filter(|path| path.is_absolute());
         let caches = caches.or_else(|| Some(std::env::home_dir()?.join(".cache")));
         match variable("TRIBUNAL_CACHE").or_else(|| Some(caches?.join("tribunal"))) {
@@ -152,7 +153,8 @@ impl Cache {
             Source::Name(name) => load.name(name, true, progress),
             Source::Built(name) => load.name(name, false, progress),
         });
-        image.map_err(|it| it.context(format!("cannot load the image {}", escape(&load.name))))
+        image
+            .map_err(|error| error.context(format!("cannot load the image {}", escape(&load.name))))
     }
 
     /// Finds an image by its identity. Fails if some of its files have been deleted.
@@ -160,7 +162,9 @@ impl Cache {
         let digest = Digest::parse(id)?;
         let Some(mut image) = self.image(&digest) else { return Ok(None) };
         self.check_executable()?;
-        if let Some(layer) = image.layers.iter().find(|it| layer::read_complete(it).is_none()) {
+        if let Some(layer) =
+            image.layers.iter().find(|digest| layer::read_complete(digest).is_none())
+        {
             return Err(incomplete(id, layer));
         }
         let names = self.names()?.into_iter().filter(|name| name.id == digest);
@@ -183,7 +187,7 @@ impl Cache {
             listings.push(Listing {
                 id: image.id,
                 names,
-                bytes: entries.map(|it| it.size()).sum(),
+                bytes: entries.map(|entry| entry.size()).sum(),
             });
         }
         listings.sort_by(|a, b| (&a.names, &a.id).cmp(&(&b.names, &b.id)));
@@ -242,16 +246,18 @@ impl Cache {
     }
 
     fn has(&self, id: &Digest) -> bool {
-        self.image(id)
-            .is_some_and(|it| it.layers.iter().all(|it| layer::read_complete(it).is_some()))
+        self.image(id).is_some_and(|image| {
+            image.layers.iter().all(|digest| layer::read_complete(digest).is_some())
+        })
     }
 
     /// Returns whether a source's last image is complete, and has that source's health times.
     fn is_current(&self, name: &Name) -> bool {
         let matches = |config: Config| {
-            name.health_times.map_or(config.health_check.is_none(), |it| it == config.health_times)
+            name.health_times
+                .map_or(config.health_check.is_none(), |times| times == config.health_times)
         };
-        self.image(&name.id).is_some_and(|it| matches(it.config)) && self.has(&name.id)
+        self.image(&name.id).is_some_and(|image| matches(image.config)) && self.has(&name.id)
     }
 
     fn open_lock(&self) -> Result<File> {
@@ -374,8 +380,8 @@ impl Load<'_> {
                 .cache
                 .names()?
                 .into_iter()
-                .filter(|it| it.version == version || it.version == stored.id);
-            let id = match known.find(|it| self.cache.is_current(it)).map(|it| it.id) {
+                .filter(|name| name.version == version || name.version == stored.id);
+            let id = match known.find(|name| self.cache.is_current(name)).map(|name| name.id) {
                 Some(id) => id,
                 None => {
                     let file = self.temporary("archive")?;
@@ -414,7 +420,7 @@ impl Load<'_> {
         let id = record.id();
         let file = self.cache.directory("records").join(id.hex());
         if self.cache.has(&id) {
-            if self.cache.image(&id).is_some_and(|it| it.config != record.config) {
+            if self.cache.image(&id).is_some_and(|image| image.config != record.config) {
                 // Only the health times differ, and the cache may be read-only.
                 _ = self.write_json(&file, &record);
             }
@@ -494,7 +500,7 @@ fn size_on_disk(path: &Path) -> u64 {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|it| size_on_disk(&it.path()))
+            .map(|entry| size_on_disk(&entry.path()))
             .sum(),
         metadata => metadata.map_or(0, |metadata| metadata.len()),
     }

@@ -152,7 +152,8 @@ pub(crate) fn unpack(
         }
         let path = into.join(entries.len().to_string());
         let entry = unpack_entry(&mut raw, &path, totals, &mut buffer);
-        entries.push(entry.map_err(|it| it.context(format!("`{}`", escape(raw.path_bytes()))))?);
+        entries
+            .push(entry.map_err(|error| error.context(format!("`{}`", escape(raw.path_bytes()))))?);
         allowance.set(limits::HEADER_BYTES);
     }
     // The digest covers the padding after the last entry.
@@ -275,7 +276,8 @@ pub(crate) fn read_complete(directory: &Path) -> Option<Vec<Entry>> {
     let mut missing = entries.iter().filter(|entry| matches!(entry.body, Body::File(_))).count();
     for file in fs::read_dir(directory).ok()?.flatten() {
         let number = file.file_name().to_str().and_then(|name| name.parse::<usize>().ok());
-        if let Some(Entry { body: Body::File(size), .. }) = number.and_then(|it| entries.get(it))
+        if let Some(Entry { body: Body::File(size), .. }) =
+            number.and_then(|number| entries.get(number))
             && file.metadata().is_ok_and(|metadata| metadata.len() == *size)
         {
             missing = missing.checked_sub(1)?;

@@ -123,12 +123,15 @@ impl Search<'_> {
     /// Keeps the manifests that may be for our platform, at its lowest variant. An archive often
     /// lacks the blobs of the others.
     fn runnable(&mut self, mut all: Vec<Descriptor>) -> Vec<Location> {
-        all.retain(|it| {
-            it.platform.as_ref().is_none_or(|it| self.accepts(&it.os, &it.architecture))
+        all.retain(|manifest| {
+            manifest
+                .platform
+                .as_ref()
+                .is_none_or(|platform| self.accepts(&platform.os, &platform.architecture))
         });
         let lowest = all.iter().map(Descriptor::variant).min();
-        let kept = all.iter().filter(|it| Some(it.variant()) == lowest);
-        kept.map(|it| Location::Blob(it.digest.clone())).collect()
+        let kept = all.iter().filter(|manifest| Some(manifest.variant()) == lowest);
+        kept.map(|manifest| Location::Blob(manifest.digest.clone())).collect()
     }
 
     fn accepts(&mut self, os: &str, architecture: &str) -> bool {
@@ -152,7 +155,8 @@ impl Search<'_> {
         self.count()?;
         let (manifest, _) = self.archive.json::<Manifest>(location)?;
         if let Some(config) = manifest.config {
-            let layers = manifest.layers.into_iter().flatten().map(|it| Location::Blob(it.digest));
+            let layers =
+                manifest.layers.into_iter().flatten().map(|layer| Location::Blob(layer.digest));
             return self.image(&Location::Blob(config.digest), layers.collect());
         }
         let manifests = self.runnable(manifest.manifests.unwrap_or_default());

@@ -48,8 +48,12 @@ impl Stored {
     /// Returns the reference by digest, preferably in the repository that `name` is in.
     pub(crate) fn registry_digest(&self, name: &str) -> Option<String> {
         let place = |name| repository(name).map(qualify);
-        let valid = || self.repo_digests.iter().flatten().filter(|it| repository(it).is_ok());
-        valid().find(|it| place(it.as_str()) == place(name)).or_else(|| valid().next()).cloned()
+        let valid =
+            || self.repo_digests.iter().flatten().filter(|digest| repository(digest).is_ok());
+        valid()
+            .find(|digest| place(digest.as_str()) == place(name))
+            .or_else(|| valid().next())
+            .cloned()
     }
 }
 
@@ -89,7 +93,8 @@ impl Tools<'_> {
             let pull = self.command(engine, &["pull", "--platform", PLATFORM, name]);
             follow(pull, "", self.progress).map_err(|error| self.failed(engine, "pull", &error))?;
             let described = output(self.command(engine, &["image", "inspect", name]));
-            let described = described.map_err(|it| self.failed(engine, "image inspect", &it))?;
+            let described =
+                described.map_err(|error| self.failed(engine, "image inspect", &error))?;
             return parse(engine, &described).map(Some);
         }
         Ok(None)

@@ -202,7 +202,8 @@ impl<'a> Merge<'a> {
         if parents.contains(&&b".."[..]) {
             bail!("the hard link's target contains `..`");
         }
-        let target = self.walk(parents, false)?.and_then(|it| self.slots[it].children.get(name));
+        let target =
+            self.walk(parents, false)?.and_then(|parent| self.slots[parent].children.get(name));
         Ok(target.copied().filter(|target| !self.is_directory(*target)))
     }
 

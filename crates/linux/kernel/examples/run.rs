@@ -12,7 +12,7 @@ fn run() -> Result<u8, String> {
 
     const VIRTUAL_TIME_LIMIT: u64 = 600_000_000_000;
     let mut arguments = std::env::args_os().skip(1).peekable();
-    let strace = arguments.next_if(|it| it == "--strace").map(|_| "machine".to_owned());
+    let strace = arguments.next_if(|argument| argument == "--strace").map(|_| "machine".to_owned());
     let mut command = std::process::Command::new(arguments.next().ok_or("no program is named")?);
     command.args(arguments);
     let config =
@@ -21,7 +21,9 @@ fn run() -> Result<u8, String> {
         let machine = control::machine([10, 1, 0, 0].into(), "machine");
         control::run(machine, &Program::new(&command, &control::disk(machine)))?;
         let status = kernel::exited(Some(VIRTUAL_TIME_LIMIT)).and_then(|(_, status)| status);
-        status.map(|it| it as u8).ok_or("it still runs after ten minutes of virtual time".into())
+        status
+            .map(|code| code as u8)
+            .ok_or("it still runs after ten minutes of virtual time".into())
     });
     exit.map_err(|halt| halt.to_string())?
 }

@@ -65,7 +65,7 @@ pub fn add_name_fault(fault: NameFault) {
 /// Ends the faults on a machine's names that hit the test's machine too.
 pub fn restore_name(machine: Id) {
     with_kernel(|kernel| {
-        kernel.net.name_faults.retain(|it| it.machine != machine || !it.hits_test)
+        kernel.net.name_faults.retain(|fault| fault.machine != machine || !fault.hits_test)
     });
 }
 
@@ -168,7 +168,7 @@ pub fn tap(from: Id, to: Id) {
 /// Returns what a machine has sent and read on each TCP [stream](crate::Message::stream) since this
 /// was last called for it.
 pub fn take_transcript(machine: Id) -> node::Map<u64, Vec<u8>> {
-    with_kernel(|it| std::mem::take(it.net.transcripts.entry(machine).or_default()))
+    with_kernel(|kernel| std::mem::take(kernel.net.transcripts.entry(machine).or_default()))
 }
 
 /// Takes the start of what was sent on each TCP stream, if the run has programs.
@@ -471,9 +471,11 @@ pub fn disarm_scripted() {
 
 /// Removes the trigger whose [`Action::Stop`] has this number. Returns whether it was still armed.
 pub fn disarm_stop(number: usize) -> bool {
-    let is_it =
-        |(_, it): &mut (Id, Trigger)| matches!(it.action, Action::Stop(_, n) if n == number);
-    with_kernel(|kernel| kernel.triggers.armed.extract_if(.., is_it).count() > 0)
+    let is_match = |(_, trigger): &mut (Id, Trigger)| match trigger.action {
+        Action::Stop(_, armed) => armed == number,
+        _ => false,
+    };
+    with_kernel(|kernel| kernel.triggers.armed.extract_if(.., is_match).count() > 0)
 }
 
 /// Makes the current or next call of [`next_stop`](crate::next_stop) return. This takes no virtual

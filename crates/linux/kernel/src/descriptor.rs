@@ -204,7 +204,10 @@ impl Descriptors {
     pub(crate) fn duplicate(&mut self, file: FileId, owner: Id, lowest: i32, cloexec: bool) -> i32 {
         self.retain(file);
         if let Some(table) = self.table() {
-            let taken = table.range(lowest..).zip(lowest..).take_while(|((fd, _), it)| *fd == it);
+            let taken = table
+                .range(lowest..)
+                .zip(lowest..)
+                .take_while(|((fd, _), expected)| *fd == expected);
             // PostgreSQL opens a thousand descriptors at each start, to find its limit.
             let len = table.len() as i32;
             let is_dense = table.last_key_value().is_some_and(|(last, _)| last + 1 == len);
@@ -345,7 +348,9 @@ impl Kernel {
                 self.group(machine, id).into_iter().for_each(|pid| self.signal_process(pid, info));
             }
             (Recipient::THREAD, Some(thread)) => self.signal_thread(thread, info),
-            (_, thread) => self.signal_process(thread.map_or(id, |it| self.pid_of(it)), info),
+            (_, thread) => {
+                self.signal_process(thread.map_or(id, |thread| self.pid_of(thread)), info)
+            }
         }
     }
 

@@ -86,15 +86,17 @@ impl Elf {
         let table = read_exact(file, header.segments_at, len)?;
         let mut segments: Vec<_> = table.chunks(Segment::SIZE).map(Segment::decode).collect();
         let interpreter = segments.iter().find(|segment| segment.kind == PT_INTERP);
-        let interpreter = interpreter.map(|it| read_exact(file, it.offset, it.file_len.min(PAGE)));
+        let interpreter =
+            interpreter.map(|segment| read_exact(file, segment.offset, segment.file_len.min(PAGE)));
         let interpreter = interpreter.transpose()?;
-        let interpreter = interpreter.map(|it| it.into_iter().take_while(|b| *b != 0).collect());
+        let interpreter =
+            interpreter.map(|path| path.into_iter().take_while(|b| *b != 0).collect());
         segments.retain(|segment| segment.kind == PT_LOAD);
-        let is_valid = |it: &Segment| {
-            it.file_len <= it.len
-                && it.address.saturating_add(it.len) < MAX_ADDRESS
-                && it.offset.saturating_add(it.file_len) as u64 <= file.len()
-                && it.offset % PAGE == it.address % PAGE
+        let is_valid = |segment: &Segment| {
+            segment.file_len <= segment.len
+                && segment.address.saturating_add(segment.len) < MAX_ADDRESS
+                && segment.offset.saturating_add(segment.file_len) as u64 <= file.len()
+                && segment.offset % PAGE == segment.address % PAGE
         };
         if segments.is_empty() || !segments.iter().all(is_valid) {
             return fail(libc::ENOEXEC);
@@ -127,7 +129,8 @@ impl Elf {
         let mut steps = Vec::new();
         for segment in &self.segments {
             let rights = [(PF_R, PROT_READ), (PF_W, PROT_WRITE), (PF_X, PROT_EXEC)];
-            let protection = rights.iter().filter(|it| segment.flags & it.0 != 0).map(|it| it.1);
+            let protection =
+                rights.iter().filter(|right| segment.flags & right.0 != 0).map(|right| right.1);
             let protection = protection.sum();
             let (start, skew) = (base + segment.address, segment.address % PAGE);
             let (file_end, end) = (start + segment.file_len, start + segment.len);

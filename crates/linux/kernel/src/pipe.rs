@@ -136,7 +136,7 @@ impl Kernel {
         let Pipe { readers, writers, .. } = &mut self.descriptors.pipes[index];
         let waiting =
             if reads && writes { [&readers.files[..], &partners].concat() } else { partners };
-        for (side, _) in [(readers, reads), (writers, writes)].into_iter().filter(|it| it.1) {
+        for (side, _) in [(readers, reads), (writers, writes)].into_iter().filter(|entry| entry.1) {
             side.files.push(file);
             side.opens += 1;
         }
@@ -231,8 +231,8 @@ impl Kernel {
 
     pub(crate) fn close_pipe(&mut self, file: FileId, end: PipeEnd) {
         let pipe = &mut self.descriptors.pipes[end.pipe];
-        pipe.readers.files.retain(|it| *it != file);
-        pipe.writers.files.retain(|it| *it != file);
+        pipe.readers.files.retain(|other| *other != file);
+        pipe.writers.files.retain(|other| *other != file);
         match (pipe.readers.files.is_empty(), pipe.writers.files.is_empty()) {
             (true, true) => {
                 (pipe.pages, pipe.consumed, pipe.max_pages) = (VecDeque::new(), 0, DEFAULT_PAGES)

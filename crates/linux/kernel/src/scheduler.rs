@@ -482,7 +482,7 @@ impl Kernel {
         let mut rng = Rng::at(machine.key(self.config.seed), [thread.into(), call.into()]);
         let Scheduler { threads, last_readied, .. } = &self.scheduler;
         let has_woken_sibling =
-            last_readied.is_some_and(|it| threads[it].machine == threads[id].machine);
+            last_readied.is_some_and(|last| threads[last].machine == threads[id].machine);
         // Preempt more often at thread starts and wakes, because they decide the order of the
         // threads. On Linux too, a woken thread often runs before its waker continues. Some
         // interleavings need that several times in a row, so each process draws one preemption rate
@@ -518,8 +518,9 @@ impl Kernel {
     pub(crate) fn threads_on(&self, here: Id) -> impl Iterator<Item = ThreadId> {
         let threads = self.scheduler.threads.iter().enumerate();
         threads
-            .filter(move |(_, it)| {
-                it.machine == here && matches!(it.status, Status::Runnable | Status::Blocked)
+            .filter(move |(_, thread)| {
+                thread.machine == here
+                    && matches!(thread.status, Status::Runnable | Status::Blocked)
             })
             .map(|(id, _)| id)
     }

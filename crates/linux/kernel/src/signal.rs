@@ -67,8 +67,9 @@ impl Signals {
     /// Takes a signal that the thread must handle now, with its `si_code` and its action.
     pub(crate) fn take_pending(&mut self, thread: ThreadId) -> Option<(i32, i32, Action)> {
         let pending = self.pending.iter().enumerate();
-        let due = pending.filter(|(_, it)| it.0 == thread && self.mask(thread) & bit(it.1) == 0);
-        let (position, _) = due.min_by_key(|(_, it)| it.1)?;
+        let due =
+            pending.filter(|(_, entry)| entry.0 == thread && self.mask(thread) & bit(entry.1) == 0);
+        let (position, _) = due.min_by_key(|(_, entry)| entry.1)?;
         let (_, signal, code) = self.pending.remove(position);
         let action = self.action(signal);
         if action.has(libc::SA_RESETHAND) {

@@ -203,8 +203,10 @@ impl Remote {
         let in_use = if old.contains(&pointer) { pointer } else { STACK.end };
         let start = (STACK.end - size as usize).min((in_use - INITIAL_STACK).max(old.start));
         let start = start / PAGE * PAGE;
-        let limits = [libc::RLIMIT_AS, libc::RLIMIT_DATA].map(|it| (it, resources.limit(it)));
-        let lowered = limits.iter().any(|(it, limit)| *limit < Resources::default().limit(*it));
+        let limits = [libc::RLIMIT_AS, libc::RLIMIT_DATA]
+            .map(|resource| (resource, resources.limit(resource)));
+        let lowered =
+            limits.iter().any(|(resource, limit)| *limit < Resources::default().limit(*resource));
         self.space.layout().is_limited |= lowered;
         if self.space.layout().is_limited {
             // The whole stack is mapped here, while Linux counts only the part that has been used.
@@ -262,7 +264,8 @@ impl Remote {
     fn place_low(&self, mapping: &Mapping<'_>) -> SysResult {
         let starts = |first| (first..LOW.end).step_by(FILE_ALIGNMENT);
         let next = self.space.layout().next_low;
-        for start in starts(next).chain(starts(LOW.start)).filter(|it| mapping.len <= LOW.end - it)
+        for start in
+            starts(next).chain(starts(LOW.start)).filter(|start| mapping.len <= LOW.end - start)
         {
             match self.thread.map(&Mapping { address: Addr(start), ..*mapping }) {
                 Err(Stop::Error(Errno(libc::EEXIST))) => {}
@@ -327,7 +330,7 @@ impl AddressSpace for Remote {
             let mut layout = self.space.layout();
             layout.shared.push((start..start + mapping.len, self.space.id));
             if let Some((file, _)) = memory
-                && !layout.shared_files.iter().any(|it| Arc::ptr_eq(it, &file))
+                && !layout.shared_files.iter().any(|other| Arc::ptr_eq(other, &file))
             {
                 layout.shared_files.push(file);
             }

@@ -267,7 +267,9 @@ impl Kernel {
 
     /// Reschedules the timers that follow a machine's wall clock, after that has changed.
     pub(crate) fn move_wall_timers(&mut self, machine: Id) {
-        for (&order, timer) in self.wall_timers.iter_mut().filter(|(_, it)| it.machine == machine) {
+        for (&order, timer) in
+            self.wall_timers.iter_mut().filter(|(_, timer)| timer.machine == machine)
+        {
             let event = self.timers.remove(&TimerId { at: timer.at, order });
             timer.at = self.machines[machine.0].when(self.now, true, timer.reading);
             self.timers.extend(event.map(|event| (TimerId { at: timer.at, order }, event)));

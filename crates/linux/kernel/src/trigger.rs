@@ -167,7 +167,7 @@ pub(crate) struct Faulting {
 impl Faulting {
     /// Returns whether a write is to be interrupted or cut short.
     pub(crate) fn splits_write(&self) -> bool {
-        self.error == Some(IoError::Short) || self.stops.iter().any(|it| it.0 == Edge::During)
+        self.error == Some(IoError::Short) || self.stops.iter().any(|stop| stop.0 == Edge::During)
     }
 
     /// Returns the `errno` of the injected error.

@@ -44,7 +44,8 @@ pub fn keep_connection<C: 'static, Op: 'static, Ret>(
 
 fn take_idle<C: 'static>(server: SocketAddr) -> Option<Box<C>> {
     IDLE.with_borrow_mut(|idle| {
-        let index = idle.iter().position(|(to, it)| *to == server && it.is::<C>())?;
+        let index =
+            idle.iter().position(|(to, connection)| *to == server && connection.is::<C>())?;
         idle.remove(index).1.downcast().ok()
     })
 }

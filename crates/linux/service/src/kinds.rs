@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(kinds("none"), Ok(Faults::NONE));
         assert_eq!(kinds(""), kinds("default"));
         assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(KINDS));
-        assert_eq!(kinds("dns,reset").map(|it| it.list(",")).as_deref(), Ok("reset,dns"));
+        assert_eq!(kinds("dns,reset").map(|kinds| kinds.list(",")).as_deref(), Ok("reset,dns"));
         let refused = kinds("crash,reorder").expect_err("TCP keeps its order");
         assert!(refused.contains("\"reorder\" is not available"), "{refused}");
         assert!(refused.ends_with("stalled_sync, wipe"), "{refused}");

@@ -26,7 +26,7 @@ pub(crate) const COUNTED_CALLS: &str = "  note     shrinking and `why` could rem
 /// Adds advice to the reason why no operation succeeded, if the clients could not connect. Their
 /// errors are the user's own text, so there is no error code to test.
 pub(crate) fn advise(report: &mut Report) {
-    for reason in report.vacuous.iter_mut().filter(|it| it.contains("Connection refused")) {
+    for reason in report.vacuous.iter_mut().filter(|reason| reason.contains("Connection refused")) {
         *reason += ". A server must listen on its machine's address and port, not on 127.0.0.1. \
                     If it is slow to start, set `startup_time`";
     }
@@ -43,8 +43,9 @@ impl Campaign<'_> {
     /// Formats the number of cases, and how often each kind of fault hit a call.
     pub(crate) fn tried(&self) -> String {
         let faults = self.report.faults.iter().map(|(kind, tally)| (fault_word(kind), tally));
-        let faults: Vec<String> =
-            faults.map(|(kind, it)| format!("{kind} {}/{}", it.effective, it.drawn)).collect();
+        let faults: Vec<String> = faults
+            .map(|(kind, tally)| format!("{kind} {}/{}", tally.effective, tally.drawn))
+            .collect();
         let (begun, ok) = self.report.operations;
         let unit = self.options.client_kind.call_unit();
         let calls = match self.options.has_no_workload {
@@ -119,12 +120,12 @@ impl Campaign<'_> {
         let judged = self.options.requests.map_or("the history", |_| "the replies and the state");
         let mut checks = vec![
             ("the test's own result", totals.checked_by(|check| *check == Check::End)),
-            ("responses", totals.checked_by(|it| *it == Check::Body)),
-            (judged, totals.checked_by(|it| *it == Check::History)),
-            ("assertions", totals.checked_by(|it| matches!(it, Check::Assertion(_)))),
-            ("exit statuses", totals.checked_by(|it| matches!(it, Check::Exit(_)))),
+            ("responses", totals.checked_by(|check| *check == Check::Body)),
+            (judged, totals.checked_by(|check| *check == Check::History)),
+            ("assertions", totals.checked_by(|check| matches!(check, Check::Assertion(_)))),
+            ("exit statuses", totals.checked_by(|check| matches!(check, Check::Exit(_)))),
             ("availability", totals.cases(&Fact::Available)),
-            ("only recovery", totals.checked_by(|it| *it == Check::Recovery)),
+            ("only recovery", totals.checked_by(|check| *check == Check::Recovery)),
         ];
         checks.retain(|(_, cases)| *cases > 0);
         checks
@@ -258,7 +259,8 @@ impl Campaign<'_> {
 
     /// Formats how much of a sweep has run.
     pub(crate) fn swept(&self, Size { cases: all, seeds }: Size) -> String {
-        let [struck, missed] = [true, false].map(|it| self.totals.cases(&Fact::Swept(it)));
+        let [struck, missed] =
+            [true, false].map(|has_struck| self.totals.cases(&Fact::Swept(has_struck)));
         let count = if struck == all { "all".to_owned() } else { format!("{struck} of") };
         let mut line = format!("  swept    {count} {all} single-fault cases");
         if !self.varied.is_empty() {
@@ -306,7 +308,7 @@ impl Campaign<'_> {
         if !faults.is_empty() {
             lines.push(format!("  unchecked  after a fault (cases): {}", faults.join(", ")));
         }
-        for (kind, (attempts, ..)) in totals.operations.iter().filter(|(_, it)| it.1 == 0) {
+        for (kind, (attempts, ..)) in totals.operations.iter().filter(|(_, counts)| counts.1 == 0) {
             lines.push(format!("  unchecked  {kind:?} succeeded in 0 of {attempts} attempts"));
         }
         for (fact, count) in &totals.facts {
@@ -338,8 +340,9 @@ impl Campaign<'_> {
     /// Returns what [`Self::checked`] says, as JSON.
     pub(crate) fn json(&self) -> Value {
         let totals = self.totals;
-        let faults = self.unchecked_faults_by_kind().into_iter().map(|(kind, it, all)| {
-            (kind, json!({ "cases": all, "unchecked": it.cases, "seed": it.seed.to_string() }))
+        let faults = self.unchecked_faults_by_kind().into_iter().map(|(kind, unchecked, all)| {
+            let seed = unchecked.seed.to_string();
+            (kind, json!({ "cases": all, "unchecked": unchecked.cases, "seed": seed }))
         });
         let operations = totals.operations.iter().map(|(kind, (attempts, successes, _))| {
             (kind, json!({ "attempts": attempts, "successes": successes }))
@@ -354,7 +357,7 @@ impl Campaign<'_> {
             "settings": self.settings_json(),
             "invariants": Value::from_iter(self.compared()),
             "checked": Value::from_iter(self.checks()),
-            "unchecked": totals.unchecked(&None).map_or(0, |(it, _)| it.cases),
+            "unchecked": totals.unchecked(&None).map_or(0, |(count, _)| count.cases),
             "unchecked_faults": Value::from_iter(faults),
             "operations": Value::from_iter(operations),
             "assumed": Value::from_iter(assumed),
@@ -367,7 +370,8 @@ impl Campaign<'_> {
     /// `buggify` site fired, and what an operation has cost.
     pub(crate) fn coverage(&self) -> Vec<String> {
         let report = self.report;
-        let mut marks: Vec<_> = report.marks.iter().map(|(it, n)| format!("{it:?} {n}")).collect();
+        let mut marks: Vec<_> =
+            report.marks.iter().map(|(mark, n)| format!("{mark:?} {n}")).collect();
         let mut sites = Vec::new();
         for (fact, Count { cases, .. }) in &self.totals.facts {
             match fact {
@@ -383,7 +387,8 @@ impl Campaign<'_> {
             }
         }
         if let Some(latency) = report.metrics.get(LATENCY).filter(|_| is_verbose()) {
-            let [median, tail, max] = [50, 99, 100].map(|it| latency.show(latency.percentile(it)));
+            let [median, tail, max] =
+                [50, 99, 100].map(|percent| latency.show(latency.percentile(percent)));
             let messages = report.deliveries as f64 / report.operations.0.max(1) as f64;
             lines.push(format!(
                 "  cost     {messages:.1} messages per operation between servers · latency p50 \

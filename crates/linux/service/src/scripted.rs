@@ -255,7 +255,11 @@ impl Machine {
     }
 
     fn break_connections(&self, peer: Option<&Self>, phase: Phase, nth: u32, breakage: Breakage) {
-        self.shared.inject(self.id, peer.map(|it| it.id), Effect::Break { phase, nth, breakage });
+        self.shared.inject(
+            self.id,
+            peer.map(|peer| peer.id),
+            Effect::Break { phase, nth, breakage },
+        );
     }
 
     /// Makes lookups of the machine's names fail, until [`restore_lookups`](Self::restore_lookups).

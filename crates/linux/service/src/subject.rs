@@ -75,10 +75,11 @@ impl<'a> Trials<'a> {
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
     fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
         let totals = &self.totals();
-        for kind in ServiceKind::ALL.iter().copied().filter(|it| totals.has(&Fact::Drawn(*it))) {
+        for kind in ServiceKind::ALL.iter().copied().filter(|kind| totals.has(&Fact::Drawn(*kind)))
+        {
             let tally = report.faults.entry(kind.name()).or_default();
             (tally.drawn, tally.effective) =
-                [Fact::Drawn(kind), Fact::Hit(kind)].map(|it| totals.cases(&it)).into();
+                [Fact::Drawn(kind), Fact::Hit(kind)].map(|fact| totals.cases(&fact)).into();
         }
         if report.unknown > 0 {
             // Runs that were cut short explain any lack of evidence.
@@ -125,9 +126,9 @@ impl<'a> Trials<'a> {
     /// Fits a case to the test's machines. Of several ways, this prefers one that fails.
     fn fit(&self, case: &SavedCase) -> Option<(SavedCase, bool)> {
         let mut others = (1..).map_while(|skip| self.service.fit(case, skip));
-        let fails = |it: &Replay| it.outcome.verdict.is_violated();
+        let fails = |replay: &Replay| replay.outcome.verdict.is_violated();
         let failing =
-            others.find(|(case, _)| self.on.replay(case, true).is_ok_and(|it| fails(&it)));
+            others.find(|(case, _)| self.on.replay(case, true).is_ok_and(|replay| fails(&replay)));
         failing.or_else(|| self.service.fit(case, 0))
     }
 
@@ -249,9 +250,10 @@ impl Subject for Trials<'_> {
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
         let totals = &self.totals();
         let campaign = self.campaign(report, totals);
-        let mut lines = Vec::from_iter(failure.and_then(|it| report::note(it, &campaign.options)));
+        let mut lines =
+            Vec::from_iter(failure.and_then(|failure| report::note(failure, &campaign.options)));
         if self.service.has_counted_calls()
-            && failure.is_some_and(|it| it.runs > 0 && it.after.0 > 2)
+            && failure.is_some_and(|failure| failure.runs > 0 && failure.after.0 > 2)
         {
             lines.push(report::COUNTED_CALLS.to_owned());
         }
@@ -299,7 +301,8 @@ impl Subject for Trials<'_> {
         }
         lines.extend(campaign.untested_probes().filter(|_| report.findings.is_empty()));
         let is_shown = |reason: &Reason| report.vacuous.contains(&reason.text);
-        let unchecked = campaign.reasons().into_iter().filter(is_shown).find_map(|it| it.seed);
+        let unchecked =
+            campaign.reasons().into_iter().filter(is_shown).find_map(|reason| reason.seed);
         let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);
         let gaps = [self.service.gaps.clone(), Vec::from_iter(campaign.undelivered())].concat();
         let mut evidence = campaign.json();

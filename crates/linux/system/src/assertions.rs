@@ -176,7 +176,10 @@ impl Assertions {
             };
             claim(driver, node, name, Shape::NeverDecreases(parts), at);
         }
-        record.antithesis_assert.into_iter().for_each(|it| self.judge(driver, node, it));
+        record
+            .antithesis_assert
+            .into_iter()
+            .for_each(|assertion| self.judge(driver, node, assertion));
         Ok(())
     }
 

@@ -79,7 +79,7 @@ impl<'a> Machines<'a> {
             for (number, machine) in (1..).zip(trial.nodes(group.host(group_name), count..=count)) {
                 let id = driver.id(&machine);
                 let mut aliases: Vec<_> =
-                    group.aliases.iter().map(|it| it.get_ref().clone()).collect();
+                    group.aliases.iter().map(|alias| alias.get_ref().clone()).collect();
                 // A group of one has the plain name, as if it had no `count`.
                 if group.count.is_some() && count == 1 {
                     aliases.insert(0, format!("{group_name}-1"));
@@ -115,7 +115,9 @@ impl<'a> Machines<'a> {
             }
         }
         for member in &mut members {
-            if let Some(name) = file.workload.as_ref().and_then(|it| it.template.as_ref()) {
+            if let Some(name) =
+                file.workload.as_ref().and_then(|workload| workload.template.as_ref())
+            {
                 member.commands =
                     template_files::commands_of(&member.machine.folder(), name.get_ref());
             }
@@ -128,7 +130,7 @@ impl<'a> Machines<'a> {
         // No machine runs yet, because cases would lack whatever a setup did to it.
         let mut unprepared: Vec<_> = all.members.iter().filter(|_| !all.is_prepared()).collect();
         while let Some(next) =
-            unprepared.iter().position(|it| !unprepared.iter().any(|other| it.needs(other)))
+            unprepared.iter().position(|member| !unprepared.iter().any(|other| member.needs(other)))
         {
             all.prepare(unprepared.remove(next)).await;
         }
@@ -169,10 +171,10 @@ impl<'a> Machines<'a> {
 
     /// Waits until all are ready again. With `must_stay`, also until none fails at each start.
     pub(crate) async fn recover(&self, must_stay: bool) {
-        let is_judged = |it: &&Member<'_>| {
+        let is_judged = |member: &&Member<'_>| {
             must_stay
                 || !self.driver.recovery().is_enabled()
-                || !self.driver.machines().keeps_exiting(it.id)
+                || !self.driver.machines().keeps_exiting(member.id)
         };
         join_all(self.members.iter().filter(is_judged).map(|member| self.await_ready(member)))
             .await;
@@ -208,7 +210,7 @@ impl<'a> Machines<'a> {
         if let Some(setup) = &member.group.setup {
             member.machine.setup(self.command(member, setup.get_ref())).await;
         }
-        if member.group.prepare.as_ref().is_some_and(|it| *it.get_ref()) {
+        if member.group.prepare.as_ref().is_some_and(|prepare| *prepare.get_ref()) {
             let ready = async {
                 // An entrypoint's temporary server may pass `ready`, but accepts no connections.
                 if member.group.ready.is_some() {
@@ -273,7 +275,7 @@ impl<'a> Machines<'a> {
     }
 
     fn startup_time(&self) -> Duration {
-        self.file.startup_time.map_or(STARTUP_TIME, |it| it.0)
+        self.file.startup_time.map_or(STARTUP_TIME, |time| time.0)
     }
 
     fn has_had_time(&self, Member { id, machine, .. }: &Member<'_>) -> bool {
@@ -334,7 +336,9 @@ impl<'a> Machines<'a> {
                     .await_ready(*id, is_set_up, "it has not called `setup_complete`")
                     .await;
             }
-            Some(Ready::Command(it)) => machine.wait_for_command(self.command(member, it)).await,
+            Some(Ready::Command(script)) => {
+                machine.wait_for_command(self.command(member, script)).await
+            }
             Some(Ready::Output { output }) if is_new => {
                 self.driver.readiness().await_ready_line(*id, output).await;
             }

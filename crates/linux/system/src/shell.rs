@@ -30,7 +30,8 @@ pub(crate) fn project() -> &'static Path {
 pub(crate) fn root(value: &str) -> Option<&'static Path> {
     let levels = value.trim_end_matches('/').split('/');
     let ancestor = project().ancestors().nth(levels.clone().count())?;
-    (levels.into_iter().all(|it| it == "..") && ancestor.parent().is_some()).then_some(ancestor)
+    (levels.into_iter().all(|level| level == "..") && ancestor.parent().is_some())
+        .then_some(ancestor)
 }
 
 /// Splits the text after a `$` into a variable's name and the rest.
@@ -79,7 +80,7 @@ pub(crate) fn script(file: &File, own: &Variables, script: &str) -> Command {
 /// Returns a command that runs an executable.
 pub(crate) fn program(file: &File, own: &Variables, executable: &Path) -> Command {
     let path: String =
-        file.path.iter().map(|it| format!("{}:", in_project(it).display())).collect();
+        file.path.iter().map(|directory| format!("{}:", in_project(directory).display())).collect();
     let mut command = Command::new(executable);
     command.env("PATH", path + DEFAULT_PATH).env("LANG", "C.UTF-8");
     // Without this, ICU reads every time zone to find the local one.

@@ -32,9 +32,10 @@ const PREFIXES: [(&str, Phase); 7] = [
 /// Returns the names of a template's commands in a machine's folder, in order.
 pub(crate) fn commands_of(folder: &Path, template: &str) -> Vec<String> {
     let entries = std::fs::read_dir(folder.join(DIRECTORY).join(template));
-    let is_executable = |it: &DirEntry| it.metadata().is_ok_and(|it| it.mode() & 0o111 != 0);
+    let is_executable =
+        |entry: &DirEntry| entry.metadata().is_ok_and(|metadata| metadata.mode() & 0o111 != 0);
     let entries = entries.into_iter().flatten().flatten().filter(is_executable);
-    let names = entries.filter_map(|it| it.file_name().into_string().ok());
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
     let mut names: Vec<_> = names.filter(|name| phase(name).is_some()).collect();
     names.sort();
     names

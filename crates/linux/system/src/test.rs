@@ -41,7 +41,7 @@ pub fn play_role() {
         let file = validate::read(&name);
         file.iter().map(options).for_each(service::configure);
         let root =
-            file.iter().flat_map(|file| &file.root).filter_map(|it| shell::root(it.get_ref()));
+            file.iter().flat_map(|file| &file.root).filter_map(|root| shell::root(root.get_ref()));
         root.for_each(|directory| set_project_root(directory.to_owned()));
         let exec = std::env::var_os(ARGUMENT).filter(|_| Role::current() == Some(Role::Exec));
         if let Some(exec) = exec.and_then(|json| serde_json::from_str(json.to_str()?).ok()) {
@@ -76,7 +76,7 @@ fn options(file: &File) -> Options {
     options.finish_timeout = file.finish_timeout.map(|time| time.0);
     options.startup_time = file.startup_time.map(|time| time.0);
     options.call_timeout =
-        Some(file.call_timeout.as_ref().map_or(maelstrom::TIMEOUT, |it| it.get_ref().0));
+        Some(file.call_timeout.as_ref().map_or(maelstrom::TIMEOUT, |timeout| timeout.get_ref().0));
     (options.disk, options.posix, options.io_errors) = (file.disk, file.posix, file.io_errors);
     // The options last as long as the process.
     let leak = |text: &String| &*text.clone().leak();
@@ -89,14 +89,15 @@ fn options(file: &File) -> Options {
     let secrets = file.passed.iter().chain(&file.composed.secrets);
     let variables = secrets.map(|(name, value)| (leak(name), leak(value)));
     options.variables = variables.collect::<Vec<_>>().leak();
-    let unlisted = secrets::unlisted(file).into_iter().map(|(name, it)| (leak(&name), leak(&it)));
+    let unlisted =
+        secrets::unlisted(file).into_iter().map(|(name, value)| (leak(&name), leak(&value)));
     options.secrets = unlisted.collect::<Vec<_>>().leak();
     let newer = file.found_secrets.iter().map(|(name, value)| (leak(name), leak(value)));
     options.newer_secrets = newer.collect::<Vec<_>>().leak();
     let hashed = file.composed.hashed.iter().map(|(name, value)| (leak(name), leak(value)));
     options.hashed = hashed.collect::<Vec<_>>().leak();
     options.notes = file.composed.notes.iter().map(leak).collect::<Vec<_>>().leak();
-    options.has_no_workload = file.workload.as_ref().is_some_and(|it| it.is_idle());
+    options.has_no_workload = file.workload.as_ref().is_some_and(|workload| workload.is_idle());
     let aliases = file.machines.values().flat_map(|group| &group.aliases);
     let hosts = file.machines.keys().chain(aliases).map(|name| leak(name.get_ref()));
     options.hosts = hosts.collect::<Vec<_>>().leak();
@@ -105,9 +106,9 @@ fn options(file: &File) -> Options {
     options.date = file.date.or(file.prepare.then_some(service::NOON));
     options.adapts_deadline = file.deadline_s.is_none();
     let mut conditions = file.machines.values().flat_map(|group| group.managed.conditions.values());
-    options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
+    options.has_plain_dependency = conditions.any(|condition| *condition == Condition::Started);
     options.name_server = file.has_name_server();
-    options.requests = requests::declared::of(file).map(|it| &*Box::leak(Box::new(it)));
+    options.requests = requests::declared::of(file).map(|declared| &*Box::leak(Box::new(declared)));
     if file.plain_command().is_some() {
         options.is_plain = true;
         return options;
@@ -116,16 +117,17 @@ fn options(file: &File) -> Options {
     options.servers = replicas::servers(file).map(|name| leak(&name.to_owned()));
 
     // A script has faults of its own.
-    let can_wait =
-        |it: &Workload| it.has_clients() && it.script.is_none() && it.pace != Some(false);
+    let can_wait = |workload: &Workload| {
+        workload.has_clients() && workload.script.is_none() && workload.pace != Some(false)
+    };
     options.has_sweep = options.requests.is_some() || file.workload.iter().any(can_wait);
     options.client_kind =
-        file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
-            operations: it.operations(file),
-            has_history: it.check.is_some() || it.has_requests(),
-            may_pace: it.pace.unwrap_or(true),
-            has_script: it.script.is_some(),
-            has_final: it.has_final(),
+        file.workload.as_ref().map_or(ClientKind::Maelstrom, |workload| ClientKind::Programs {
+            operations: workload.operations(file),
+            has_history: workload.check.is_some() || workload.has_requests(),
+            may_pace: workload.pace.unwrap_or(true),
+            has_script: workload.script.is_some(),
+            has_final: workload.has_final(),
         });
     options
 }
@@ -133,10 +135,9 @@ fn options(file: &File) -> Options {
 /// Prints which machines of the first run are ready.
 fn show_start(name: &str, file: &File, tick: u64) {
     let list = |(is_ready, label)| {
-        let groups = file
-            .machines
-            .iter()
-            .filter(|(_, it)| (it.ready_count.load(Ordering::Relaxed) >= it.count()) == is_ready);
+        let groups = file.machines.iter().filter(|(_, group)| {
+            (group.ready_count.load(Ordering::Relaxed) >= group.count()) == is_ready
+        });
         let names: Vec<_> = groups.map(|(name, _)| name.get_ref().as_str()).collect();
         if names.is_empty() { String::new() } else { format!(" · {label}: {}", names.join(", ")) }
     };
@@ -167,8 +168,8 @@ pub(crate) async fn play(
         }
 
         match (&file.workload, &file.maelstrom) {
-            (Some(it), _) => workload::run(file, it, trial, driver, assertions).await,
-            (_, Some(it)) => maelstrom::run(file, it, trial, driver).await,
+            (Some(workload), _) => workload::run(file, workload, trial, driver, assertions).await,
+            (_, Some(maelstrom)) => maelstrom::run(file, maelstrom, trial, driver).await,
             (None, None) => unreachable!("a valid file has a workload"),
         }
     };
@@ -189,23 +190,23 @@ impl test_runner::Test for Test {
         // With 0, the sweep chooses the number.
         let usual_seeds = if self.is_journey() { 0 } else { 100 };
         let seeds = file.and_then(|file| file.seeds).map_or(usual_seeds, u64::from);
-        let known = file.iter().flat_map(|it| &it.ignore);
+        let known = file.iter().flat_map(|file| &file.ignore);
         let except =
             known.map(|known| signature::pattern(known.signature.get_ref(), &known.condition()));
         // Failures are masked before they are compared with the patterns.
         let options = file.map(options).unwrap_or_default();
         let mask = |pattern: &str| mask_signature(&options, pattern);
         let except = except.flat_map(|pattern| BTreeSet::from([mask(&pattern), pattern]));
-        let expected = file.map_or(&Expected::Holds, |it| &it.expected);
+        let expected = file.map_or(&Expected::Holds, |file| &file.expected);
         Settings {
             budget: Budget { except: except.collect(), ..Budget::seeds(seeds) },
             expects_pass: *expected == Expected::Holds,
-            expected: if let Expected::Violated(it) = expected {
-                it.as_deref().map(mask)
+            expected: if let Expected::Violated(signature) = expected {
+                signature.as_deref().map(mask)
             } else {
                 None
             },
-            shrinks: file.and_then(|it| it.shrink).unwrap_or(true),
+            shrinks: file.and_then(|file| file.shrink).unwrap_or(true),
             seed: None,
             saved: shell::project().join("tests/repros"),
             package: None,
@@ -242,7 +243,8 @@ impl test_runner::Test for Test {
         containers::load(file).map_err(|why| Error::Invalid(format!("{}: {why}", self.name)))?;
         let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();
         let chosen = chosen.map_err(Error::Unsupported)?;
-        let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
+        let deadline =
+            Duration::from_secs(file.deadline_s.map_or(60, |seconds| seconds.get().into()));
         // The test has the kinds of all machines, which must not spread to those without a list.
         let unlisted_faults = file.unlisted_faults().filter(|_| chosen.is_none());
         let limits =
@@ -298,7 +300,7 @@ impl test_runner::Test for Test {
             command::set_up(&mut service, chosen.or(file.faults))?;
         } else {
             service.calls = match &file.workload {
-                Some(it) => it.clients() * it.operations(file),
+                Some(workload) => workload.clients() * workload.operations(file),
                 None => file.calls.map_or(40, |calls| calls.0),
             };
             service.faults = chosen.unwrap_or(file.all_faults());

@@ -270,7 +270,7 @@ fn nanos(text: &LitStr) -> Result<u64, Error> {
 /// Returns the attribute that ignores a test where it cannot run, unless the test has its own: the
 /// compiler warns about a second one. The test's `cfg_attr`s are already expanded.
 fn ignore_if_unsupported(function: &ItemFn) -> Option<proc_macro2::TokenStream> {
-    let is_ignored = function.attrs.iter().any(|it| it.path().is_ident("ignore"));
+    let is_ignored = function.attrs.iter().any(|attribute| attribute.path().is_ident("ignore"));
     (!is_ignored).then(|| {
         quote! {
             #[cfg_attr(

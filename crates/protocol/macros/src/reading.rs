@@ -7,7 +7,8 @@ use syn::{Attribute, Data, DeriveInput, Error, Field, Fields, Ident, LitStr, par
 const KNOWN: &str = "only `with = \"humantime_serde\"` is supported: use serde's derive";
 
 pub fn derive(input: &DeriveInput) -> Result<TokenStream, Error> {
-    if let Some(attribute) = input.attrs.iter().find(|it| it.path().is_ident("serde")) {
+    if let Some(attribute) = input.attrs.iter().find(|attribute| attribute.path().is_ident("serde"))
+    {
         return Err(Error::new_spanned(attribute, KNOWN));
     }
     let (ident, text) = (&input.ident, input.ident.to_string());
@@ -126,7 +127,8 @@ impl Read {
 
 /// Generates a field's value from its local variable, unwrapping a human-readable duration.
 fn value(field: &Field, local: &Ident) -> Result<TokenStream, Error> {
-    let Some(attribute) = field.attrs.iter().find(|it| it.path().is_ident("serde")) else {
+    let Some(attribute) = field.attrs.iter().find(|attribute| attribute.path().is_ident("serde"))
+    else {
         return Ok(quote!(#local));
     };
     if with(attribute)?.value() != "humantime_serde" {

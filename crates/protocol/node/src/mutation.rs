@@ -139,7 +139,9 @@ impl Mutation {
         let covered = match kind {
             // A snapshot has many records, and so no single variant name.
             EffectKind::Snapshot => self.only.is_none(),
-            EffectKind::Force | EffectKind::SetTimer => carried.is_some_and(|it| self.covers(it)),
+            EffectKind::Force | EffectKind::SetTimer => {
+                carried.is_some_and(|variant| self.covers(variant))
+            }
             _ => false,
         };
         match (self.kind, kind) {

@@ -225,7 +225,7 @@ pub fn ticking<T>(tick: Duration, on_tick: impl FnMut(u64) + Send, work: impl Fn
 pub fn save_findings(progress: &Progress, drafts: &Drafts, saved: &mut usize) -> Vec<String> {
     let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let save = |finding: &Finding| {
-        let case = drafts.origin(finding).map_or("a case".into(), |it| format!("seed {it}"));
+        let case = drafts.origin(finding).map_or("a case".into(), |seed| format!("seed {seed}"));
         let signature = finding.anomaly.signature();
         format!("{case} fails: {signature}\n  {}", drafts.save_and_describe(finding))
     };

@@ -45,8 +45,9 @@ impl Frame {
             if input.take(MAX_LINE).read_until(b'\n', &mut frame.line)? == 0 {
                 return Ok(None);
             }
-            let length = frame.line.strip_prefix(b"#").and_then(|it| str::from_utf8(it).ok());
-            let Some(length) = length.and_then(|it| it.trim_end().parse().ok()) else {
+            let length =
+                frame.line.strip_prefix(b"#").and_then(|digits| str::from_utf8(digits).ok());
+            let Some(length) = length.and_then(|digits| digits.trim_end().parse().ok()) else {
                 return Ok(Some(frame));
             };
             input.take(length).read_to_end(&mut frame.attachment)?;

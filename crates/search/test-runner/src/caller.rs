@@ -65,7 +65,7 @@ impl Caller {
         match self {
             Self::Scenario(_) if self.has_commands() => {
                 let flags: String =
-                    invocation::build_flags().into_iter().map(|it| it + " ").collect();
+                    invocation::build_flags().into_iter().map(|flag| flag + " ").collect();
                 format!("cargo run {flags}--")
             }
             Self::Scenario(_) | Self::Test { .. } => "tribunal".to_owned(),
@@ -134,7 +134,7 @@ impl Caller {
             Self::Scenario(call) => {
                 // libtest names each thread after its test.
                 let thread = std::thread::current();
-                let test = invocation::cargo_test(thread.name().filter(|it| *it != "main"));
+                let test = invocation::cargo_test(thread.name().filter(|name| *name != "main"));
                 if *call > 1 { format!("TRIBUNAL_CALL={call} {test}") } else { test }
             }
         };

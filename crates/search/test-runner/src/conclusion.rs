@@ -43,7 +43,7 @@ impl Conclusion<'_> {
         }
         let is_met = match self.settings.expects_pass {
             true => verdict.holds(),
-            false => verdict.is_violated() && self.found().all(|it| self.is_expected(it)),
+            false => verdict.is_violated() && self.found().all(|anomaly| self.is_expected(anomaly)),
         };
         let passes = is_met && contradicted.is_empty();
         if passes {
@@ -51,7 +51,7 @@ impl Conclusion<'_> {
             let warnings = self.summary.warnings.iter();
             warnings.for_each(|warning| warn(&format!("{}: {warning}", report.scenario)));
         }
-        let is_unexpected = exhibit.iter().any(|it| !self.is_expected(&it.anomaly));
+        let is_unexpected = exhibit.iter().any(|exhibit| !self.is_expected(&exhibit.anomaly));
         let saved = is_unexpected.then(|| self.explored.save()?.ok()).flatten();
         let failures = self.failures(saved.as_ref().map(|path| caller.shown(path)));
         Ok(Searched {
@@ -61,7 +61,9 @@ impl Conclusion<'_> {
             json: self.json(&verdict, passes, &failures),
             verdict,
             shard: self.explored.shard.clone(),
-            failure: exhibit.clone().map(|it| (Counterexample { events: Vec::new(), ..it }, saved)),
+            failure: exhibit
+                .clone()
+                .map(|exhibit| (Counterexample { events: Vec::new(), ..exhibit }, saved)),
         })
     }
 
@@ -95,7 +97,8 @@ impl Conclusion<'_> {
         if let Some(Broken::Nondeterminism { seed, event }) = &self.explored.report.broken {
             return Some(format!("two runs of seed {seed} differ: {event}"));
         }
-        let differs = |case: &&Replayed| case.replay.iter().any(|it| it.is_nondeterministic());
+        let differs =
+            |case: &&Replayed| case.replay.iter().any(|replay| replay.is_nondeterministic());
         self.explored.replayed.iter().find(differs)?.problem()
     }
 
@@ -109,7 +112,8 @@ impl Conclusion<'_> {
 
     fn is_expected(&self, anomaly: &Anomaly) -> bool {
         let mut expected = self.settings.expected.iter();
-        !self.settings.expects_pass && expected.all(|it| signature::starts_with(anomaly, it))
+        !self.settings.expects_pass
+            && expected.all(|expected| signature::starts_with(anomaly, expected))
     }
 
     /// Returns the failures of the search and of the first run.
@@ -156,16 +160,17 @@ impl Conclusion<'_> {
             lines.extend(failures.iter().map(|failure| failure.text.clone()));
         }
 
-        for case in
-            replayed.iter().filter(|it| !self.failing_cases().any(|other| other.path == it.path))
+        for case in replayed
+            .iter()
+            .filter(|case| !self.failing_cases().any(|other| other.path == case.path))
         {
             match (case.problem(), &case.replay) {
                 (None, _) => lines.extend(
                     case.drift.iter().map(|how| format!("  note     {}: {how}", case.shown)),
                 ),
                 (Some(problem), _) if *verdict == Verdict::Unknown(problem.clone()) => {}
-                (Some(_), Ok(it))
-                    if it.replayed == explorer::Replayed::Passes && verdict.is_violated() =>
+                (Some(_), Ok(replay))
+                    if replay.replayed == explorer::Replayed::Passes && verdict.is_violated() =>
                 {
                     lines.push(format!(
                         "  stale    {} is open, but passes. If it had the failure above, delete \
@@ -182,7 +187,7 @@ impl Conclusion<'_> {
             lines.push(format!("  nearby   tried {cases} similar to saved ones that pass"));
         }
         let is_headline = |problem: &&String| *verdict == Verdict::Unknown((*problem).clone());
-        lines.extend(unclaimed.iter().filter(|it| !is_headline(it)).cloned());
+        lines.extend(unclaimed.iter().filter(|line| !is_headline(line)).cloned());
         if let (Verdict::Unknown(_), Some(seed)) = (verdict, self.summary.seed) {
             lines.push(caller.rerun_line(seed));
         }
@@ -392,7 +397,7 @@ impl Conclusion<'_> {
         let describe = |case: &Replayed| {
             json!({
                 "path": case.shown,
-                "status": case.replay.as_ref().ok().map(|it| it.status),
+                "status": case.replay.as_ref().ok().map(|replay| replay.status),
                 "signature": case.failure().map(Anomaly::signature),
                 "problem": case.problem(),
                 "neighbors": case.tried,

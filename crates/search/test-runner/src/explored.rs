@@ -215,7 +215,8 @@ pub(crate) fn run(
         let _saved = explored.save();
     }
     // Explaining a large case of a service or a store would take as long as shrinking it.
-    let is_quick = |it: &&Counterexample| is_scenario || it.runs > 0 && !it.cut_short;
+    let is_quick =
+        |exhibit: &&Counterexample| is_scenario || exhibit.runs > 0 && !exhibit.cut_short;
     if let Some(exhibit) = explored.exhibit.as_ref().filter(is_quick).filter(|_| *expects_pass) {
         let case = SavedCase { path: "case".into(), text: exhibit.repro.clone() };
         explored.inside = unless_abandoned(|| subject.cases().inside(&case)).unwrap_or_default();
@@ -299,7 +300,9 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
                 report.interrupted = true;
                 break;
             };
-            case.save_neighbor(&repro::folder(&plan.repros, &name, None), |it| caller.shown(it));
+            case.save_neighbor(&repro::folder(&plan.repros, &name, None), |path| {
+                caller.shown(path)
+            });
             spare -= case.tried;
             replayed.push(case);
         }
@@ -321,7 +324,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let repros = if is_temporary { caller.temporary_repros() } else { plan.repros.clone() };
     // Only a case that is known to fail as saved can stand for a new failure.
     let mut stale = saved(&name, &repros);
-    stale.retain(|path| match replayed.iter().find(|it| it.path == *path) {
+    stale.retain(|path| match replayed.iter().find(|case| case.path == *path) {
         Some(case) => case.problem().is_some() || case.is_ignored(&plan.budget),
         None => !caller.is_scenario(),
     });
@@ -393,9 +396,11 @@ impl Explored {
 
     /// Returns the first failure, unless it is a saved case that fails again.
     pub(crate) fn new_failure(&self) -> Option<&Counterexample> {
-        let mut again =
-            self.replayed.iter().filter(|it| it.problem().is_some() && it.failure().is_some());
-        self.exhibit.as_ref().filter(|exhibit| !again.any(|it| exhibit.is_saved_as(&it.path)))
+        let mut again = self
+            .replayed
+            .iter()
+            .filter(|case| case.problem().is_some() && case.failure().is_some());
+        self.exhibit.as_ref().filter(|exhibit| !again.any(|case| exhibit.is_saved_as(&case.path)))
     }
 
     /// Returns the findings to save from a search that has stopped at a failure. A system's search
@@ -543,8 +548,11 @@ impl Explored {
                 let same = exhibit.is_saved_as(&path);
                 again = self.caller.replay(&path);
                 let signature = exhibit.anomaly.signature();
-                let draft =
-                    self.files.announced.iter().find(|it| it.0 == signature && it.1 != path);
+                let draft = self
+                    .files
+                    .announced
+                    .iter()
+                    .find(|announced| announced.0 == signature && announced.1 != path);
                 let path = self.caller.shown(&path);
                 // Only a slow search has a draft, so this is progress, and no part of the report.
                 if let Some((_, draft)) = draft {

@@ -111,7 +111,12 @@ mod tests {
     use explorer::Strategy;
 
     fn with(variables: &[(&str, &str)], expects_pass: bool) -> Result<Budget, String> {
-        let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
+        let env = |name: &str| {
+            variables
+                .iter()
+                .find(|variable| variable.0 == name)
+                .map(|variable| variable.1.to_owned())
+        };
         apply_from(Budget::seeds(500), expects_pass, &env)
     }
 

@@ -56,16 +56,18 @@ impl Replayed {
     /// Replays a case, and tries at most `neighbors` similar ones if it passes on changed code.
     pub(crate) fn new(cases: &dyn Cases, path: &Path, caller: &Caller, neighbors: usize) -> Self {
         let case = SavedCase::read(path).map_err(Error::from);
-        let checked = case.and_then(|it| cases.check(&it, false, neighbors.min(MAX_NEIGHBORS)));
-        let parts =
-            checked.iter().map(|it| (it.tried, it.neighbor.clone(), it.drift.clone())).next();
+        let checked = case.and_then(|case| cases.check(&case, false, neighbors.min(MAX_NEIGHBORS)));
+        let parts = checked
+            .iter()
+            .map(|checked| (checked.tried, checked.neighbor.clone(), checked.drift.clone()))
+            .next();
         let (tried, neighbor, drift) = parts.unwrap_or_default();
         // Only a failure's folder needs the events.
-        let light = |it: Replay| match it.outcome.verdict.is_violated() {
-            true => it,
-            false => Replay { events: Vec::new(), ..it },
+        let light = |replay: Replay| match replay.outcome.verdict.is_violated() {
+            true => replay,
+            false => Replay { events: Vec::new(), ..replay },
         };
-        let replay = checked.map(|it| light(it.replay));
+        let replay = checked.map(|checked| light(checked.replay));
         let (shown, program) = (caller.shown(path), caller.program());
         Self { path: path.to_owned(), shown, program, replay, tried, neighbor, drift }
     }
@@ -189,7 +191,8 @@ pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) 
         }
         let is_of_test = matches!(header.engine.as_deref(), Some("service" | "store"));
         let program = name.split("::").next().filter(|_| is_of_test);
-        let has_program = program.is_none_or(|it| unclaimed::has_test_program(&package(), it));
+        let has_program =
+            program.is_none_or(|program| unclaimed::has_test_program(&package(), program));
         let is_filed = path.parent() == Some(&repro::folder(root, name, None));
         if path.parent() == Some(&repro::folder(root, own, None))
             || has_program && (name == own || owner.knows(name)) && (is_filed || !is_of_test)

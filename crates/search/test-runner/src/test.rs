@@ -121,7 +121,8 @@ pub fn run(test: &dyn Test) -> Result<String, String> {
         None => {
             let own =
                 TestProgram { package: test.settings().package, ..TestProgram::own(test.name()) };
-            let searched = own.search(Search::default(), &STOP).map_err(|it| it.to_string())?;
+            let searched =
+                own.search(Search::default(), &STOP).map_err(|error| error.to_string())?;
             return if searched.passes { Ok(searched.text) } else { Err(searched.text) };
         }
         // The parent process reports these errors.
@@ -192,7 +193,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
                 cases.replay(case, *once).map(|replay| Response::Replayed(Box::new(replay)))
             }
             Request::Check(case, once, limit) => {
-                cases.check(case, *once, *limit).map(|it| Response::Checked(Box::new(it)))
+                cases.check(case, *once, *limit).map(|checked| Response::Checked(Box::new(checked)))
             }
             Request::Shrink(case, time) => {
                 let effort = &Effort { time: *time, ..Effort::default() };
@@ -257,7 +258,7 @@ fn search(
     };
     let default_repros = || if repro::in_ci() { caller.temporary_repros() } else { saved.clone() };
     let is_command = flags.typed.is_some();
-    let also_saved = flags.repros.iter().filter(|it| is_command && *it != saved);
+    let also_saved = flags.repros.iter().filter(|folder| is_command && *folder != saved);
 
     // `--first`, and a test that expects a failure, ask for just one, whatever its kind.
     let wants_worst = is_command && *expects_pass && !flags.first;
@@ -291,7 +292,7 @@ fn search(
         let export = Export { machine: None, crash: None, to: to.into() };
         let exported = unless_abandoned(|| subject.cases().export(&case, &export));
         let exported = exported.unwrap_or(Err(Error::Interrupted));
-        let exported = exported.unwrap_or_else(|it| format!("failed: {it}"));
+        let exported = exported.unwrap_or_else(|error| format!("failed: {error}"));
         searched.text += &format!("\n  export   {exported}");
     }
     Ok(searched)

@@ -117,7 +117,7 @@ mod tests {
             (passing(), &["rare"], "mark \"rare\" was never reached"),
         ] {
             let error = error(&outcome, Faults::ALL, marks);
-            assert!(error.as_ref().is_some_and(|it| it.contains(words)), "{error:?}");
+            assert!(error.as_ref().is_some_and(|error| error.contains(words)), "{error:?}");
         }
         assert_eq!(error(&calm, Faults::NONE, &[]), None);
         let marked = Outcome { marks: vec![("rare".into(), 1)], ..passing() };

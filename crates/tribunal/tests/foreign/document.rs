@@ -138,7 +138,7 @@ impl<const DELIVERY: usize> Document for Picky<DELIVERY> {
 #[ignore = "slow"]
 fn updates_arrive_as_the_crate_demands_and_symptoms_tell_bugs_apart() {
     let [early, twice] =
-        ["early", "twice"].map(|it| format!("convergence / replicas differ / {it}"));
+        ["early", "twice"].map(|class| format!("convergence / replicas differ / {class}"));
     let mut any = signatures(&DocumentScenario::<Picky<0>>::new("any"), 100);
     any.sort();
     assert_eq!(any, [early.clone(), twice]);

@@ -40,7 +40,7 @@ async fn no_count_wraps(trial: Trial) -> Verdict {
     }
     let ops = || (0..12_u8, 0..200_u8).prop_map(|(key, amount)| Add { key, amount });
     let history = trial.clients(2, ops, add).await;
-    match history.operations().iter().any(|it| matches!(it.outcome, Outcome::Ok(0))) {
+    match history.operations().iter().any(|operation| matches!(operation.outcome, Outcome::Ok(0))) {
         true => Verdict::violated("counter", "wrapped", "a count is zero"),
         false => Verdict::Holds,
     }

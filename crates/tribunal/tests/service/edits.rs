@@ -27,7 +27,7 @@ enum Bug {
 }
 
 fn is_edited(edit: &str) -> bool {
-    std::env::var_os("EDIT").is_some_and(|it| it == edit)
+    std::env::var_os("EDIT").is_some_and(|value| value == edit)
 }
 
 fn store(folder: &Path, count: u32, bug: Option<Bug>) -> io::Result<()> {

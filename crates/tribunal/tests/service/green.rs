@@ -119,7 +119,9 @@ async fn a_panic_after_a_disk_error_ends_the_process(trial: Trial) {
         tokio::spawn(async move {
             loop {
                 std::fs::write(&file, "x").expect("the disk has room");
-                std::fs::File::open(&file).and_then(|it| it.sync_all()).expect("the disk works");
+                std::fs::File::open(&file)
+                    .and_then(|file| file.sync_all())
+                    .expect("the disk works");
                 sleep(Duration::from_millis(100)).await;
             }
         });
@@ -175,7 +177,9 @@ async fn the_call_timeout_can_be_set(trial: Trial) {
         Ok(())
     };
     let history = trial.clients(1, asks, slow).await;
-    let ok = |it: &tribunal::prelude::Outcome<_>| matches!(it, tribunal::prelude::Outcome::Ok(_));
+    let ok = |outcome: &tribunal::prelude::Outcome<_>| {
+        matches!(outcome, tribunal::prelude::Outcome::Ok(_))
+    };
     assert!(history.operations().iter().all(|operation| ok(&operation.outcome)));
 }
 

@@ -38,9 +38,9 @@ async fn run(trial: &Trial, clients: u16) -> History<u32, u32> {
 #[tribunal::test(seeds = 8, calls = 300, faults = "none")]
 #[ignore = "slow"]
 async fn a_connection_lasts_until_an_outcome_is_unknown(trial: Trial) {
-    for (position, it) in (0..).zip(run(&trial, 1).await.operations()) {
-        assert_eq!(*it.op, position);
-        match it.outcome {
+    for (position, operation) in (0..).zip(run(&trial, 1).await.operations()) {
+        assert_eq!(*operation.op, position);
+        match operation.outcome {
             Outcome::Ok(connection) => assert_eq!(*connection, position / 100 + 1),
             _ => assert_eq!(position % 100, 0),
         }
@@ -54,7 +54,7 @@ fn hundreds_of_operations_shrink_to_those_that_matter() {
     let test = Test { calls: 300, faults: "none", violated: true, shrink: true, ..named(name) };
     let report = tell_with(&test, &crate::untimed(), async |trial| {
         let history = run(&trial, 4).await;
-        let has = |number| history.operations().iter().any(|it| *it.op == number);
+        let has = |number| history.operations().iter().any(|operation| *operation.op == number);
         match has(123) && has(140) && has(257) {
             true => Verdict::violated("long", "three", "all three ran"),
             false => Verdict::Holds,

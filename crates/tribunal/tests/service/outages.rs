@@ -102,8 +102,10 @@ async fn counts_once(trial: Trial, bug: Bug) -> Verdict {
     let history = trial.requests(2, asks, ask).await;
     trial.heal().await;
     let operations = history.operations();
-    let answered =
-        operations.iter().filter(|it| matches!(it.outcome, crate::Outcome::Ok(_))).count();
+    let answered = operations
+        .iter()
+        .filter(|operation| matches!(operation.outcome, crate::Outcome::Ok(_)))
+        .count();
     assert_eq!(answered, operations.len(), "an operation got no answer");
     assert_eq!(insist(&["db"], u8::MAX, Bug::None).await, Ok(answered as u32 + 1));
     Verdict::Holds
@@ -189,7 +191,10 @@ async fn a_body_injects_each_kind(trial: Trial) {
 
     let mut stream = TcpStream::connect(db.address()).await.expect("it listens");
     db.reset_connections(None);
-    assert_eq!(stream.read_u8().await.map_err(|it| it.kind()), Err(ErrorKind::ConnectionReset));
+    assert_eq!(
+        stream.read_u8().await.map_err(|error| error.kind()),
+        Err(ErrorKind::ConnectionReset)
+    );
     let mut stream = TcpStream::connect(db.address()).await.expect("it listens");
     db.silence_connections(None);
     assert!(timeout(Duration::from_secs(60), stream.read_u8()).await.is_err());

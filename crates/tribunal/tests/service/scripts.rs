@@ -199,7 +199,9 @@ async fn final_read(trial: Trial, writes: Writes) -> Verdict {
     machine.restart();
     trial.heal().await;
     script.call_each([&machine], None).await;
-    let op = |op: &Option<u32>| Some(op.map_or(RegisterOp::Read, |it| RegisterOp::Write(Some(it))));
+    let op = |op: &Option<u32>| {
+        Some(op.map_or(RegisterOp::Read, |value| RegisterOp::Write(Some(value))))
+    };
     linearizable(&Register(None), &script.history().project(op, |_, ret| Some(ret.clone())))
 }
 

@@ -152,7 +152,7 @@ impl<const BUG: u8> Log for Wal<BUG> {
         let (records, _) = decode(&bytes);
         Ok(records
             .iter()
-            .flat_map(|it| it.get(4..).map_or(vec![vec![]], |it| decode(it).0))
+            .flat_map(|record| record.get(4..).map_or(vec![vec![]], |payload| decode(payload).0))
             .collect())
     }
 }

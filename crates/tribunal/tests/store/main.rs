@@ -49,7 +49,8 @@ pub(crate) use reports;
 
 /// Encodes records, each behind its length.
 fn encode<'a>(records: impl IntoIterator<Item = &'a [u8]>) -> Vec<u8> {
-    let framed = records.into_iter().map(|it| [&(it.len() as u32).to_le_bytes(), it].concat());
+    let framed =
+        records.into_iter().map(|record| [&(record.len() as u32).to_le_bytes(), record].concat());
     framed.collect::<Vec<_>>().concat()
 }
 

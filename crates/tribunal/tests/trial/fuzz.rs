@@ -276,7 +276,8 @@ fn the_printed_command_replays_the_repro() {
     let argument = printed.rsplit(' ').next().expect("a path").trim_matches('\'');
     assert_eq!(package.join(argument), path);
     let again = run_target(&package, argument, "").expect("the same failure");
-    let headline = |text: &str| text.lines().find(|it| it.contains("VIOLATED")).map(str::to_owned);
+    let headline =
+        |text: &str| text.lines().find(|line| line.contains("VIOLATED")).map(str::to_owned);
     assert_eq!(headline(&again).expect("a headline"), headline(&found).expect("a headline"));
     assert!(!again.contains("shrinking"), "{again}");
     write("fixed.toml", text.replace("careful = false", "careful = true").as_bytes());

@@ -144,7 +144,8 @@ fn a_single_seed_saves_its_case_outside_the_source_tree() {
     let printed = String::from_utf8(output.stdout).expect("text");
     let saved = Path::new(line(&printed, "saved: "));
     assert!(
-        saved.is_file() && saved.parent().is_some_and(|it| it.ends_with("tribunal/repros/sums"))
+        saved.is_file()
+            && saved.parent().is_some_and(|folder| folder.ends_with("tribunal/repros/sums"))
     );
     assert!(!package.join("tests").exists());
 }

@@ -111,7 +111,10 @@ async fn postgres(trial: &Trial, name: &str) -> Machine {
 fn shell(script: &str) -> Command {
     let installed = || {
         let releases = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-        releases.map(|it| it.path().join("bin").display().to_string()).max().unwrap_or_default()
+        releases
+            .map(|release| release.path().join("bin").display().to_string())
+            .max()
+            .unwrap_or_default()
     };
     let bin = std::env::var("POSTGRES_BIN").unwrap_or_else(|_| installed());
     let mut command = Command::new("sh");

@@ -187,7 +187,8 @@ const START_ETCD: &str = r#"[ -d data/member/wal ] || rm -rf data; exec etcd --d
 async fn etcd(trial: Trial, size: u16, serializable: bool) -> Verdict {
     let (members, service) = (trial.nodes("etcd", size..=size), etcd_register(serializable));
     let url = |member: &Machine, port| format!("http://{}:{port}", member.address().ip());
-    let peers = members.iter().zip(1..).map(|(it, number)| format!("m{number}={}", url(it, 2380)));
+    let peers =
+        members.iter().zip(1..).map(|(member, number)| format!("m{number}={}", url(member, 2380)));
     let peers = peers.collect::<Vec<_>>().join(",");
     for (member, number) in members.iter().zip(1..) {
         let (client, peer) = (url(member, member.address().port()), url(member, 2380));
@@ -225,7 +226,7 @@ where
             let kept = idle.lock().unwrap().remove(&key);
             let mut connection = match kept {
                 Some(connection) => connection,
-                None => service.connect(server).await.map_err(|it| convert(it.before()))?,
+                None => service.connect(server).await.map_err(|error| convert(error.before()))?,
             };
             let result = service.call(&mut connection, &op).await;
             if matches!(result, Ok(_) | Err(observe::Failure::Fail(_))) {

@@ -91,7 +91,7 @@ async fn state_in_a_static_is_lost(trial: Trial) -> Verdict {
 #[tribunal::test(faults = "cut", expected = "tickets / given twice", shrink = false)]
 #[ignore = "slow"]
 async fn machines_do_not_share_a_static(trial: Trial) -> Verdict {
-    trial.nodes("tickets", 3..=3).iter().for_each(|it| it.run(tickets(it, "memory")));
+    trial.nodes("tickets", 3..=3).iter().for_each(|node| node.run(tickets(node, "memory")));
     unique(&trial).await
 }
 

@@ -132,8 +132,8 @@ fn durable(log: &[Record]) -> Durable {
     let mut durable = durable.finish();
     // A duplicate message can prepare a transaction again after its outcome.
     let Durable { prepared, committed, aborted, .. } = &mut durable;
-    prepared.retain(|it| {
-        committed.binary_search(&it.tx).is_err() && aborted.binary_search(&it.tx).is_err()
+    prepared.retain(|record| {
+        committed.binary_search(&record.tx).is_err() && aborted.binary_search(&record.tx).is_err()
     });
     durable
 }

@@ -132,7 +132,7 @@ impl RegisterWithoutWriteBack {
     fn ask(&mut self, client: NodeId, cx: &mut Cx<Self>) {
         let Some(run) = self.running.get(&client) else { return };
         let round = run.round;
-        for &replica in self.config.replicas.iter().filter(|it| !run.heard.contains_key(it)) {
+        for &replica in self.config.replicas.iter().filter(|id| !run.heard.contains_key(id)) {
             cx.send(
                 replica,
                 match run.phase {

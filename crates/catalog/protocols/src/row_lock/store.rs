@@ -143,7 +143,7 @@ impl Store {
 
     pub(super) fn view(&self) -> View {
         let first = self.lines.values().filter_map(|line| self.connections.get(line.front()?));
-        View { locked: first.map(|it| it.attempt.operation).collect(), ..View::default() }
+        View { locked: first.map(|holder| holder.attempt.operation).collect(), ..View::default() }
     }
 
     /// Removes a connection from a row's queue, and passes the lock on.

@@ -133,9 +133,11 @@ impl<'a> Valid<'a> {
     fn extended(&self, at: usize, from: usize) -> Option<Edit> {
         let micros = |line: &Line| line.value.as_array().cloned().unwrap_or_default();
         let mut old = self.results(from).flat_map(|(_, _, end)| micros(end));
-        let read = old.find(|it| it[0] == ":r" && (it[2].is_u64() || it[2][0].is_u64()))?;
+        let read = old.find(|step| step[0] == ":r" && (step[2].is_u64() || step[2][0].is_u64()))?;
         let (at, _, end) = self.results(at).find(|(_, _, end)| {
-            end.f == "txn" && micros(end).len() > 2 && micros(end).iter().all(|it| it[1] != read[1])
+            end.f == "txn"
+                && micros(end).len() > 2
+                && micros(end).iter().all(|step| step[1] != read[1])
         })?;
         Some((
             at,
@@ -195,7 +197,7 @@ impl<'a> Valid<'a> {
         let lists = self.mentions(":append");
         let number = |name: &str| FRESH + usize::from(name.as_bytes()[0]);
         let micro = |word: &str, done: bool| {
-            let values: Vec<u32> = word.chars().filter_map(|it| it.to_digit(10)).collect();
+            let values: Vec<u32> = word.chars().filter_map(|digit| digit.to_digit(10)).collect();
             match (word.contains('='), done, lists) {
                 (false, _, _) => {
                     json!([if lists { ":append" } else { ":w" }, number(word), values[0]])
@@ -236,13 +238,13 @@ fn spoil(argument: &Value, result: &mut Value) -> bool {
         Value::Number(_) => *result = json!(FRESH),
         Value::String(text) if !text.starts_with(':') => text.push('?'),
         Value::Array(items) => {
-            return items.iter_mut().enumerate().rev().any(|(at, it)| spoil(&argument[at], it));
+            return items.iter_mut().enumerate().rev().any(|(at, item)| spoil(&argument[at], item));
         }
         Value::Object(fields) => {
             return fields
                 .iter_mut()
                 .filter(|(key, _)| *key != ":type")
-                .any(|(key, it)| spoil(&argument[key], it));
+                .any(|(key, field)| spoil(&argument[key], field));
         }
         _ => return false,
     }

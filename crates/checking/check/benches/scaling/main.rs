@@ -130,7 +130,8 @@ struct Cost {
 
 /// Runs the command, whose arguments follow [`CHILD`], and prints its [`Cost`].
 fn child() -> anyhow::Result<()> {
-    let said = check::run_from(std::env::args_os().skip(1)).map_err(|it| anyhow!(it.message))?;
+    let said =
+        check::run_from(std::env::args_os().skip(1)).map_err(|error| anyhow!(error.message))?;
     let milliseconds = ProcessTime::now().as_duration().as_secs_f64() * 1e3;
     let status = std::fs::read_to_string("/proc/self/status").context("this needs Linux")?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
@@ -202,7 +203,9 @@ fn main() -> anyhow::Result<()> {
     }
     let size = filters.iter().find_map(|filter| filter.parse().ok()).unwrap_or(100_000);
     let planted = filters.iter().any(|filter| filter == "violated");
-    filters.retain(|it| it != "--bench" && it != "violated" && it.parse::<usize>().is_err());
+    filters.retain(|filter| {
+        filter != "--bench" && filter != "violated" && filter.parse::<usize>().is_err()
+    });
     let directory = tempfile::tempdir()?;
     let file = directory.path().join("history");
     if planted {

@@ -33,7 +33,8 @@ fn bank() -> Workload {
     let mut balances = [20; 5];
     Box::new(move |turn| {
         if turn.below(2) == 0 {
-            let accounts = balances.iter().enumerate().map(|(at, it)| (at.to_string(), json!(it)));
+            let accounts =
+                balances.iter().enumerate().map(|(at, balance)| (at.to_string(), json!(balance)));
             return Operation::read(accounts.collect());
         }
         let (from, amount) = (turn.below(5) as usize, 1 + turn.below(5));

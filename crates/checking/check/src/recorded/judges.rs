@@ -114,7 +114,8 @@ pub static CHECKERS: &[Judge] = &[
         about: "generate, or any operation that returns an identifier: all are unique",
         judge: |setup, lines| {
             rule::<workloads::Generate>(setup, lines, "delivery", |history, cite| {
-                let issued = history.events.iter().filter(|it| matches!(it.what, What::Ok(_)));
+                let issued =
+                    history.events.iter().filter(|event| matches!(event.what, What::Ok(_)));
                 match issued.count() {
                     1 => Verdict::Unknown("delivery: only one identifier was given".into()),
                     _ => unique_ids_citing(history, cite),

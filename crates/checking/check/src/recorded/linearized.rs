@@ -149,7 +149,7 @@ fn judge(
     // A history of updates alone is linearizable as it stands, as in Knossos. One that also asks
     // questions needs an answer.
     let observes =
-        |it: &Event<_, _>| matches!(&it.what, What::Invoke(op) if model.observes(op, None));
+        |event: &Event<_, _>| matches!(&event.what, What::Invoke(op) if model.observes(op, None));
     if report.verdict.holds()
         && finding.constrained == 0
         && (queries || history.events.iter().any(observes))

@@ -135,7 +135,8 @@ fn read(
     // Stream until a line needs normalizing. If that is the first one, nothing is parsed twice.
     let mut streamed = false;
     let mut plain = std::iter::from_fn(|| {
-        let line = lines.next_if(|line| !line.as_ref().is_ok_and(|it| survey.sees(&grammar, it)));
+        let line =
+            lines.next_if(|line| !line.as_ref().is_ok_and(|text| survey.sees(&grammar, text)));
         streamed |= line.is_some();
         line
     });
@@ -245,7 +246,11 @@ fn build<'a, Op: Recording>(
                     results.nil.add(line.line);
                 }
                 (Answer::Ok(ret), result) if echoes(line) && !op.constrained_by(ret) => {
-                    if arguments.borrow().get(&line.process).is_some_and(|it| differs(it, result)) {
+                    if arguments
+                        .borrow()
+                        .get(&line.process)
+                        .is_some_and(|argument| differs(argument, result))
+                    {
                         results.different.add(line.line);
                     }
                 }

@@ -111,7 +111,7 @@ impl Recording for QueueOp<Scalar> {
     ) -> Result<Answer<QueueRet<Scalar>>, Problem> {
         Ok(match (self, recorded.kind) {
             (_, Kind::Fail) => Answer::Fail,
-            (Self::Enqueue(it), _) if declined(recorded, value, Some(it)) => Answer::Fail,
+            (Self::Enqueue(element), _) if declined(recorded, value, Some(element)) => Answer::Fail,
             (Self::Enqueue(_), _) => Answer::Ok(QueueRet::Done),
             (Self::Dequeue, _) => {
                 let taken = taken(value);
@@ -162,7 +162,7 @@ impl Recording for StackOp<Scalar> {
     ) -> Result<Answer<StackRet<Scalar>>, Problem> {
         Ok(match (self, recorded.kind) {
             (_, Kind::Fail) => Answer::Fail,
-            (Self::Push(it), _) if declined(recorded, value, Some(it)) => Answer::Fail,
+            (Self::Push(element), _) if declined(recorded, value, Some(element)) => Answer::Fail,
             (Self::Push(_), _) => Answer::Ok(StackRet::Done),
             (Self::Pop, _) => {
                 let taken = taken(value);

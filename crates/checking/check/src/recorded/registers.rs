@@ -131,7 +131,8 @@ impl Recording for RegisterOp<Scalar> {
 }
 
 fn is_false(value: &Value<'_>) -> bool {
-    *value == Value::Bool(false) || value.word().is_some_and(|it| it.eq_ignore_ascii_case("false"))
+    *value == Value::Bool(false)
+        || value.word().is_some_and(|word| word.eq_ignore_ascii_case("false"))
 }
 
 /// Returns whether the value on a compare-and-set's `:ok` line is consistent with the swap having
@@ -146,7 +147,7 @@ fn is_success(value: &Value<'_>, old: &Scalar, new: &Scalar) -> bool {
             true
         }
         _ => {
-            let is_word = |word: &str| WORDS.iter().any(|it| it.eq_ignore_ascii_case(word));
+            let is_word = |word: &str| WORDS.iter().any(|known| known.eq_ignore_ascii_case(word));
             value.name().is_some_and(is_word) || [old, new].contains(&&value.canonical())
         }
     }

@@ -137,6 +137,8 @@ pub(super) fn by_lines<Op, Ret>(
     });
     // A checker may also have cited operations for a message that it discarded.
     let mut citations = citations.into_inner();
-    citations.retain(|(text, _)| verdict.anomaly().is_some_and(|it| it.message.contains(text)));
+    citations.retain(|(text, _)| {
+        verdict.anomaly().is_some_and(|anomaly| anomaly.message.contains(text))
+    });
     (verdict, citations.into_iter().flat_map(|(_, lines)| lines).collect())
 }

@@ -75,7 +75,8 @@ pub(super) fn timeless(mut standing: Standing) -> Standing {
     standing.holds.sort();
     standing.holds.dedup();
     let all = standing.holds.clone();
-    let strongest = |level: &Level| !all.iter().any(|it| it != level && it.implies(*level));
+    let strongest =
+        |level: &Level| !all.iter().any(|other| other != level && other.implies(*level));
     standing.holds.retain(strongest);
     for levels in [&mut standing.violated, &mut standing.unknown] {
         levels.retain(|level| level.order != Order::RealTime);

@@ -59,17 +59,18 @@ fn as_one_object(
     doubts: &Doubts,
 ) -> Finding {
     let counts = tally(&history, |of, ret| of.op.constrained_by(ret));
-    let asks = |it: &Event<Of<Op>, Ret>| {
-        matches!(it.what, What::Invoke(Of { op: Op::List | Op::One(SetOp::Contains(_)), .. }))
+    let asks = |event: &Event<Of<Op>, Ret>| {
+        matches!(event.what, What::Invoke(Of { op: Op::List | Op::One(SetOp::Contains(_)), .. }))
     };
     let vacuous = counts.constrained == 0 && history.events.iter().any(asks);
     let mut added = FxHashSet::default();
-    let grows = history.operations().iter().all(|it| match (&it.op.op, &it.outcome) {
-        (Op::List, _) | (_, Outcome::Fail) => true,
-        (_, Outcome::Ok(Ret::One(SetRet::No))) => false,
-        (Op::One(SetOp::Add(element)), _) => added.insert((&it.op.object, element)),
-        (Op::One(_), _) => false,
-    });
+    let grows =
+        history.operations().iter().all(|operation| match (&operation.op.op, &operation.outcome) {
+            (Op::List, _) | (_, Outcome::Fail) => true,
+            (_, Outcome::Ok(Ret::One(SetRet::No))) => false,
+            (Op::One(SetOp::Add(element)), _) => added.insert((&operation.op.object, element)),
+            (Op::One(_), _) => false,
+        });
     let tokens = !unnamed.is_empty() || !grows && counts.unknown > 0;
     let mentioned = history.events.iter().flat_map(|event| {
         let (one, many) = match &event.what {
@@ -83,7 +84,8 @@ fn as_one_object(
         one.into_iter().chain(many.into_iter().flatten())
     });
     let model = Members::new(mentioned, tokens);
-    let history = history.map(|Of { object, op }| Of { object, op: MemberOp::Known(op) }, |it| it);
+    let history =
+        history.map(|Of { object, op }| Of { object, op: MemberOp::Known(op) }, |result| result);
     let any = unnamed.iter().map(|one| match &*one.line.f {
         "contains" => None,
         f => Some(MemberOp::Token(f == "add", None)),
@@ -101,17 +103,21 @@ fn as_one_object(
 /// Replaces each addition or removal that has an unknown outcome with a `MemberOp::Token`, which
 /// completes right after its invocation.
 fn with_tokens(told: ParsedHistory<Of<MemberOp>, Ret>) -> ParsedHistory<Of<MemberOp>, Ret> {
-    let open = told.history.operations().into_iter().map(|it| matches!(it.outcome, Outcome::Info));
+    let open = told
+        .history
+        .operations()
+        .into_iter()
+        .map(|operation| matches!(operation.outcome, Outcome::Info));
     let open: Vec<bool> = open.collect();
     let mut events = Vec::with_capacity(told.lines.len());
     for (mut event, line) in told.history.events.into_iter().zip(told.lines) {
         let granted = match &mut event.what {
             What::Info => continue,
             What::Invoke(Of { op, .. }) if open[event.op as usize] => {
-                if let MemberOp::Known(Op::One(SetOp::Add(it))) = op {
-                    *op = MemberOp::Token(true, Some(it.clone()));
-                } else if let MemberOp::Known(Op::One(SetOp::Remove(it))) = op {
-                    *op = MemberOp::Token(false, Some(it.clone()));
+                if let MemberOp::Known(Op::One(SetOp::Add(element))) = op {
+                    *op = MemberOp::Token(true, Some(element.clone()));
+                } else if let MemberOp::Known(Op::One(SetOp::Remove(element))) = op {
+                    *op = MemberOp::Token(false, Some(element.clone()));
                 }
                 matches!(op, MemberOp::Token(..))
             }

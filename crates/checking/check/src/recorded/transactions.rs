@@ -123,7 +123,8 @@ fn starting_at(
         return finding;
     }
     for accesses in results(&mut copy.history) {
-        accesses.retain(|access| !matches!(access, RwOp::Read(_, Some(it)) if **it == *initial));
+        accesses
+            .retain(|access| !matches!(access, RwOp::Read(_, Some(seen)) if **seen == *initial));
     }
     match check(&copy) {
         certain if certain.verdict.is_violated() => certain,
@@ -143,7 +144,8 @@ fn unknown_writer<M: Micro>(
 /// Downgrades a violation to an unknown verdict if the violation is a read of a never-written value
 /// and `writer` is set. `writer` describes a transaction that may have written that value.
 fn unless_written_by(writer: Option<&str>, finding: Finding) -> Finding {
-    let phantom = finding.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
+    let phantom =
+        finding.verdict.anomaly().map(|anomaly| anomaly.class == Phenomenon::Phantom.to_string());
     unless(writer.filter(|_| phantom == Some(true)), finding)
 }
 

@@ -166,6 +166,8 @@ pub(super) fn any_unknown<Op, Ret>(
     // Scan the events first: listing the operations is expensive, and most histories have no match.
     history.events.iter().find(lacks)?;
     let mut operations = history.operations().into_iter();
-    let found = operations.find(|it| matches!(it.outcome, Outcome::Info) && lacks_value(&it.op.op));
+    let found = operations.find(|operation| {
+        matches!(operation.outcome, Outcome::Info) && lacks_value(&operation.op.op)
+    });
     Some(format!("the write without a value on line {}", found?.call))
 }

@@ -41,7 +41,7 @@ pub(super) fn monotonic(setup: &Setup, source: Source<'_>) -> Result<Finding, Mi
         let mut events = told.history.events.iter();
         let last = events.rfind(|event| matches!(event.what, What::Ok(MonotonicRet::Rows(_))));
         Finding {
-            latest: last.map(|it| it.call),
+            latest: last.map(|operation| operation.call),
             ..checked(setup, told, "delivery", monotonic_citing)
         }
     }))

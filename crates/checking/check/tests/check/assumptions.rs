@@ -182,7 +182,7 @@ fn only_the_marked_reads_of_an_eventual_counter_count() {
 #[test]
 fn equal_times_leave_operations_concurrent() {
     let client = |process: u8, operations: [&str; 2]| {
-        let [a, b] = operations.map(|it| it.split_once(" -> ").expect("a result"));
+        let [a, b] = operations.map(|operation| operation.split_once(" -> ").expect("a result"));
         let lines = [("invoke", a.0, 1), ("ok", a.1, 2), ("invoke", b.0, 2), ("ok", b.1, 3)];
         lines.map(|(kind, rest, time)| format!("{process} {kind} {rest}, :time {time}")).join(";")
     };

@@ -34,7 +34,7 @@ fn signature(flags: &str, operations: &str) -> String {
 fn an_empty_history_is_unchecked_for_every_judge() {
     use check::recorded::{CHECKERS, MODELS, TXNS};
     for (flag, judges) in [("--model", MODELS), ("--checker", CHECKERS), ("--txn", TXNS)] {
-        for name in judges.iter().map(|it| it.name) {
+        for name in judges.iter().map(|judge| judge.name) {
             let Judgement { verdict, checked, .. } = judge(&format!("{flag} {name}"), "");
             assert_eq!((verdict, checked), (Verdict::Holds, Err("the history is empty".into())));
         }
@@ -142,7 +142,9 @@ fn operations_count_successes_and_observations() {
 fn skipped_observations_are_unjudged() {
     let history = "add 1 ok 1; read null ok [1]; scan null ok []; ping 1 ok 1; sync null ok null";
     let Judgement { operations, unjudged, assumptions, .. } = judge("--checker set", history);
-    assert!(operations.values().map(|it| &it.kind).eq(["add", "add", "read", "read"]));
+    assert!(
+        operations.values().map(|operation| &operation.kind).eq(["add", "add", "read", "read"])
+    );
     assert!(unjudged.iter().eq(["scan"]));
     assert!(assumptions.iter().any(|note| note.starts_with(":scan changes nothing")));
 }

@@ -43,7 +43,9 @@ fn nothing_holds_without_a_result() {
                     false => kind.map(|kind| Line { kind, ..begin.clone() }),
                 };
                 let process = begin.op;
-                all.extend([begin.clone()].into_iter().chain(end).map(|it| Line { process, ..it }));
+                all.extend(
+                    [begin.clone()].into_iter().chain(end).map(|line| Line { process, ..line }),
+                );
             }
             Valid::new(&all).text()
         };
@@ -52,7 +54,7 @@ fn nothing_holds_without_a_result() {
         let mut histories = vec![String::new(), edn(":nemesis info start; :nemesis info stop")];
         for kind in [Some("fail"), Some("info"), None] {
             histories.push(rewritten(kind, &|_| false));
-            histories.push(rewritten(kind.filter(|it| *it == "info"), &is_update));
+            histories.push(rewritten(kind.filter(|kind| *kind == "info"), &is_update));
         }
         for history in histories {
             let (code, text) = report(&history, &flags);
@@ -87,7 +89,8 @@ fn assert_decided(name: &str, flag: &str, flags: &str, operations: usize) {
     let lines = generate(name, flag, operations);
     let valid = Valid::new(&lines);
     assert_eq!(code(&valid.text(), flags), HOLDS, "{name} {flags}");
-    let planted = valid.with_anomalies(flag == "--txn").filter(|(it, _)| it.ends_with("50 %"));
+    let planted =
+        valid.with_anomalies(flag == "--txn").filter(|(label, _)| label.ends_with("50 %"));
     for (anomaly, history) in planted {
         let (code, text) = report(&history, flags);
         let hidden = code == HOLDS && !anomaly.starts_with("phantom");

@@ -94,7 +94,8 @@ fn an_unknown_value_stays_what_it_was_first_seen_as() {
         // The operation does not say to which register it wrote.
         ("--model cas-register", "write nil", &["read [1 nil] -> [1 5]"], 2),
     ] {
-        let history = lost(1, change) + &observations.iter().map(|it| done(it)).collect::<String>();
+        let history = lost(1, change)
+            + &observations.iter().map(|observation| done(observation)).collect::<String>();
         assert_eq!(code(&history, flags), wanted, "{flags}\n{history}");
     }
 }
@@ -110,10 +111,11 @@ fn a_timeout_that_names_its_argument_explains_only_that() {
 #[ignore = "slow"]
 fn the_size_of_the_set_does_not_matter() {
     const SIZE: usize = 200;
-    let adds: String = (0..SIZE).map(|it| done(&format!("add {it} -> {it}"))).collect();
+    let adds: String =
+        (0..SIZE).map(|element| done(&format!("add {element} -> {element}"))).collect();
     let read = |elements: std::ops::Range<usize>| {
-        let listed = elements.fold(String::new(), |mut all, it| {
-            write!(all, "{it} ").expect("memory");
+        let listed = elements.fold(String::new(), |mut all, element| {
+            write!(all, "{element} ").expect("memory");
             all
         });
         done(&format!("read nil -> #{{{listed}}}"))

@@ -51,7 +51,8 @@ pub fn causal_reverse_citing<V: Ord + Debug>(
         saw = true;
         let mut earlier = acknowledged.iter().take_while(|(_, add)| add.completed < last.invoked);
         if let Some((early, first)) = earlier.find(|(element, _)| !elements.contains(element)) {
-            let [first, last, read] = [first, last, read].map(|it| cite(it.actor, it.call));
+            let [first, last, read] =
+                [first, last, read].map(|operation| cite(operation.actor, operation.call));
             let message = format!(
                 "{early:?} was added by {first} before {last} began to add {late:?}, and the read \
                  by {read} has only the latter"

@@ -344,7 +344,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
 
     fn cycles(&self, level: Level, derived: &[Edge]) -> Vec<Witness> {
         let cycles = shortest(self.shape(level), level, &self.facts.edges, derived, &self.effort());
-        let identity = |it: &Edge| (it.from, it.to, it.before, it.after, it.kind.bit());
+        let identity = |edge: &Edge| (edge.from, edge.to, edge.before, edge.after, edge.kind.bit());
         let derived: FxHashSet<_> = derived.iter().map(identity).collect();
         let witness = |cycle: super::cycle::Cycle| {
             let follows = |edge: &Edge| {

@@ -146,7 +146,7 @@ impl Criterion {
         match self {
             Self::Level(level) => level.order == Order::RealTime,
             Self::Guarantee(_) => false,
-            Self::Bracketed(model) => model.0.stronger.iter().any(|it| it.uses_real_time()),
+            Self::Bracketed(model) => model.0.stronger.iter().any(|model| model.uses_real_time()),
         }
     }
 }

@@ -289,7 +289,8 @@ impl Search<'_> {
     /// Returns the edges of a component with which a cycle can start, each after its two ends.
     fn starts(&self, component: &[u32], inside: impl Fn(u32) -> bool) -> Vec<(u32, u32, u32)> {
         let txns = component.iter().filter(|node| **node < self.shape.txns);
-        let edges = txns.flat_map(|&node| self.graph.out(node).map(move |it| (node, it.0, it.1)));
+        let edges =
+            txns.flat_map(|&node| self.graph.out(node).map(move |edge| (node, edge.0, edge.1)));
         let is_first = |edge: u32| self.edge(edge).kind.bit() & self.shapes.first() != 0;
         let mut starts: Vec<_> =
             edges.filter(|(_, next, edge)| is_first(*edge) && inside(*next)).collect();

@@ -181,7 +181,8 @@ impl<'a, M: Model, T: PlacedSet> Search<'a, M, T> {
             return if rationing.permits(used, now) { self.links[end].next } else { end };
         }
         let Some(horizon) = self.horizon else { return self.links[end].next };
-        let old = self.entries[..self.optional].partition_point(|it| it.invoked + horizon < now);
+        let old =
+            self.entries[..self.optional].partition_point(|entry| entry.invoked + horizon < now);
         (old..self.optional).find(|&i| !self.placed_set.has(i)).unwrap_or(end)
     }
 

@@ -104,8 +104,11 @@ where
                     (Access::Write(..), Some(_)) => return None,
                 };
                 // Writing the same value again changes nothing, but would hide who wrote it.
-                let last_write =
-                    |key| accesses.iter().rfind(|it| matches!(it, RwOp::Write(to, _) if to == key));
+                let last_write = |key| {
+                    accesses
+                        .iter()
+                        .rfind(|access| matches!(access, RwOp::Write(to, _) if to == key))
+                };
                 if !matches!(&access, RwOp::Write(key, _) if last_write(key) == Some(&access)) {
                     accesses.push(access);
                 }

@@ -23,7 +23,8 @@ pub(crate) fn refute(
     for &(span, access) in operations {
         let (Access::Write(value) | Access::Swap(_, value)) = access else { continue };
         let of_value = &mut writes[value as usize];
-        let last = of_value.last().map(|it| it.1).filter(|it| it.completed > span.completed);
+        let last =
+            of_value.last().map(|entry| entry.1).filter(|last| last.completed > span.completed);
         of_value.push((span.invoked, last.unwrap_or(span)));
         completed.extend((span.completed != OPEN).then_some((span.completed, span)));
     }
@@ -42,7 +43,8 @@ pub(crate) fn refute(
             let reason = format!("{} was read, but no write of it had begun", name(value));
             return Some(conflict([read.place], reason));
         };
-        let over = before(&completed, read.invoked).filter(|it| write.completed < it.invoked)?;
+        let over =
+            before(&completed, read.invoked).filter(|later| write.completed < later.invoked)?;
         let reason = format!("{} was read after it had been overwritten", name(value));
         Some(conflict([write.place, over.place, read.place], reason))
     })

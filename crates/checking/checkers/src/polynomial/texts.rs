@@ -89,8 +89,8 @@ fn by_pieces(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
         Decision::Conflict(found) if distinct => {
             // Only a read shows which string a write has produced.
             let writes = operations.iter().zip(made);
-            let writes =
-                writes.filter(|((it, _), _)| found.operations.binary_search(&it.place).is_ok());
+            let writes = writes
+                .filter(|((write, _), _)| found.operations.binary_search(&write.place).is_ok());
             let readers =
                 writes.filter_map(|(_, made)| Some(texts.seen.get(made as usize)?.reader));
             let reason = "the strings that were read contradict the order of the writes";

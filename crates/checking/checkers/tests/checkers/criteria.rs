@@ -116,8 +116,9 @@ fn verdicts_are_monotone_within_any_budget() {
         let steps = 1 << dice.below(20);
         for analysis in [list_append(&lists), rw_register(&registers)] {
             let analysis = analysis.within(steps);
-            let all: Vec<_> =
-                Criterion::all().map(|it| (it, letter(&analysis.satisfies(it)))).collect();
+            let all: Vec<_> = Criterion::all()
+                .map(|criterion| (criterion, letter(&analysis.satisfies(criterion))))
+                .collect();
             for &(a, of_a) in &all {
                 for &(b, of_b) in all.iter().filter(|(b, _)| implies(a, *b)) {
                     assert!(

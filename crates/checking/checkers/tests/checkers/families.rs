@@ -383,7 +383,12 @@ impl<Op, Ret> Lines<Op, Ret> {
         }
         let op = self.numbers[&name];
         // A retried request is answered again, but completes only once.
-        if self.history.events.iter().any(|it| it.op == op && matches!(it.what, What::Ok(_))) {
+        if self
+            .history
+            .events
+            .iter()
+            .any(|event| event.op == op && matches!(event.what, What::Ok(_)))
+        {
             return;
         }
         let actor = Actor::Client(name.0 as u16);

@@ -56,11 +56,14 @@ where
     let (mut dice, mut conflicts) = (truth::Dice(1), 0);
     for _ in 0..1_000 {
         let short = truth::history(object, SHAPE, &mut dice);
-        let Some(first) = short.operations().first().map(|it| it.op) else { continue };
+        let Some(first) = short.operations().first().map(|operation| operation.op) else {
+            continue;
+        };
         let (long, key) = (padded(&short, |value| write(first, value)), object.model.key(first));
         let mut operations = long.operations();
-        operations.retain(|it| {
-            object.model.key(it.op) == key && !matches!(it.outcome, history::Outcome::Fail)
+        operations.retain(|operation| {
+            object.model.key(operation.op) == key
+                && !matches!(operation.outcome, history::Outcome::Fail)
         });
         let decision = object.model.decide(&key, operations.iter().map(truth::copy));
         if let Some(Decision::Conflict(conflict)) = decision {

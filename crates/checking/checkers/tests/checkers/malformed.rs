@@ -51,14 +51,16 @@ fn assert_refuses<Op: Clone, Ret: Clone>(
 #[test]
 fn linearizability() {
     let (read, seen, model) = (RegisterOp::Read, RegisterRet::Value(0), Register(0));
-    assert_refuses(&read, &seen, |it| linearizable(&model, it));
-    assert_refuses(&read, &seen, |it| check(&model, it, &Options::default()).verdict);
-    assert_refuses(&read, &seen, |it| Verdict::Unknown(validate(&model, it, &[]).unwrap_err()));
+    assert_refuses(&read, &seen, |history| linearizable(&model, history));
+    assert_refuses(&read, &seen, |history| check(&model, history, &Options::default()).verdict);
+    assert_refuses(&read, &seen, |history| {
+        Verdict::Unknown(validate(&model, history, &[]).unwrap_err())
+    });
     // The online checker matches events by number, so it can take gaps.
     for (script, _) in &DEFECTS[3..] {
         let mut online = Online::new(model.clone());
         let refusal =
-            history(script, &read, &seen).events.iter().try_for_each(|it| online.event(it));
+            history(script, &read, &seen).events.iter().try_for_each(|event| online.event(event));
         assert_says(&refusal.unwrap_err(), "malformed history");
     }
 }
@@ -67,8 +69,8 @@ fn linearizability() {
 fn transactions() {
     let (list, register) = (vec![ListOp::Read(0, Some(vec![1]))], vec![RwOp::Read(0, Some(1))]);
     for criterion in Criterion::all() {
-        assert_refuses(&list, &list, |it| list_append(it).satisfies(criterion));
-        assert_refuses(&register, &register, |it| rw_register(it).satisfies(criterion));
+        assert_refuses(&list, &list, |history| list_append(history).satisfies(criterion));
+        assert_refuses(&register, &register, |history| rw_register(history).satisfies(criterion));
     }
     assert_refuses(&register, &register, long_fork);
     assert_refuses(&list, &list, |history| {
@@ -83,16 +85,20 @@ fn transactions() {
 #[test]
 fn workloads() {
     let (read, elements) = (SetOp::Read, SetRet::Elements(vec![1]));
-    assert_refuses(&read, &elements, |it| delivery::Set::default().check(it));
+    assert_refuses(&read, &elements, |history| delivery::Set::default().check(history));
     assert_refuses(&read, &elements, delivery::causal_reverse);
     assert_refuses(&(), &1, delivery::unique_ids);
     assert_refuses(&MonotonicOp::Read, &MonotonicRet::Rows(vec![(1, 1)]), delivery::monotonic);
-    assert_refuses(&QueueOp::Dequeue, &QueueRet::Value(1), |it| TotalQueue::default().check(it));
+    assert_refuses(&QueueOp::Dequeue, &QueueRet::Value(1), |history| {
+        TotalQueue::default().check(history)
+    });
     let (read, total) = (CounterOp::Read, CounterRet::Total(1));
-    assert_refuses(&read, &total, |it| counter(0, it));
-    assert_refuses(&read, &total, |it| eventual_counter(0, it, &by_call));
+    assert_refuses(&read, &total, |history| counter(0, history));
+    assert_refuses(&read, &total, |history| eventual_counter(0, history, &by_call));
     let balances = BankRet::Balances(vec![(0, Some(1))]);
-    assert_refuses(&BankOp::Read, &balances, |it| Bank::default().check(it));
+    assert_refuses(&BankOp::Read, &balances, |history| Bank::default().check(history));
     let poll = vec![kafka::Step::<u8, u8>::UnrecordedPoll];
-    assert_refuses(&kafka::Op::Steps(poll.clone()), &poll, |it| kafka::check(it, &by_call));
+    assert_refuses(&kafka::Op::Steps(poll.clone()), &poll, |history| {
+        kafka::check(history, &by_call)
+    });
 }

@@ -90,7 +90,8 @@ pub fn multi_register() -> Object<MultiRegister> {
         op
     }
     let rets = |op: &Vec<Access>, values: u64| -> Vec<Accessed> {
-        let read = |value| op.iter().map(move |it| matches!(it, Access::Read(_)).then_some(value));
+        let read =
+            |value| op.iter().map(move |access| matches!(access, Access::Read(_)).then_some(value));
         (0..=values).map(|value| read(value).collect()).collect()
     };
     Object { model: MultiRegister([(0, 0), (1, 0)].into()), op, rets }

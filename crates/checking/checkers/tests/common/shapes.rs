@@ -169,19 +169,23 @@ pub fn registers(shape: &Shape) -> Registers {
 fn make_stale(history: &mut Registers, percent: usize) {
     let operations = history.operations();
     let from = history.events.len() * percent / 100;
-    let written = |it: &history::Operation<'_, (u64, RegisterOp), RegisterRet>| match it.op.1 {
-        RegisterOp::Write(value) if it.completed != usize::MAX => Some(value),
-        _ => None,
-    };
+    let written =
+        |operation: &history::Operation<'_, (u64, RegisterOp), RegisterRet>| match operation.op.1 {
+            RegisterOp::Write(value) if operation.completed != usize::MAX => Some(value),
+            _ => None,
+        };
     for (nth, read) in operations.iter().enumerate() {
         let is_read = read.op.1 == RegisterOp::Read && read.completed != usize::MAX;
         if read.invoked < from || !is_read {
             continue;
         }
-        let before = || operations[..nth].iter().rev().take(400).filter(|it| it.op.0 == read.op.0);
-        let last = before().find(|it| written(it).is_some() && it.completed < read.invoked);
-        let stale = last
-            .and_then(|last| before().filter(|it| it.completed < last.invoked).find_map(written));
+        let before =
+            || operations[..nth].iter().rev().take(400).filter(|earlier| earlier.op.0 == read.op.0);
+        let last =
+            before().find(|earlier| written(earlier).is_some() && earlier.completed < read.invoked);
+        let stale = last.and_then(|last| {
+            before().filter(|earlier| earlier.completed < last.invoked).find_map(written)
+        });
         if let Some(stale) = stale {
             let completed = read.completed;
             history.events[completed].what = What::Ok(RegisterRet::Value(stale));

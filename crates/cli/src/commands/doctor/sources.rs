@@ -70,7 +70,9 @@ pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
 
 /// Returns whether a file seems to start a program with `Machine::run`.
 fn calls_run(text: &str) -> bool {
-    ["Trial", "Command", ".run("].iter().all(|part| text.lines().any(|it| code(it).contains(part)))
+    ["Trial", "Command", ".run("]
+        .iter()
+        .all(|part| text.lines().any(|line| code(line).contains(part)))
 }
 
 /// Returns the findings in one file.

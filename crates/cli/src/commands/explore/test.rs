@@ -57,7 +57,7 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
         let started = Instant::now();
         let rerun = arguments
             .faults
-            .map(|it| paste::line(&["explore", &test.name, "--faults", &fault_list(it)]));
+            .map(|faults| paste::line(&["explore", &test.name, "--faults", &fault_list(faults)]));
         let test =
             TestProgram { outputs: results.outputs(search.repros.as_deref()), ..test.clone() };
         let searched = match stop.load(Ordering::Relaxed) {

@@ -86,7 +86,8 @@ impl Layer {
 
     /// Sets the owner and group of the last entry.
     pub fn owner(self, owner: u32, group: u32) -> Self {
-        self.header(|header| header.set_uid(owner.into())).header(|it| it.set_gid(group.into()))
+        self.header(|header| header.set_uid(owner.into()))
+            .header(|header| header.set_gid(group.into()))
     }
 
     /// Changes the header of the last entry.
@@ -185,7 +186,9 @@ impl Builder {
 }
 
 pub fn digest(bytes: impl AsRef<[u8]>) -> String {
-    Sha256::digest(bytes).iter().fold("sha256:".to_owned(), |text, it| format!("{text}{it:02x}"))
+    Sha256::digest(bytes)
+        .iter()
+        .fold("sha256:".to_owned(), |text, byte| format!("{text}{byte:02x}"))
 }
 
 /// Writes a blob into a layout, and returns its descriptor.

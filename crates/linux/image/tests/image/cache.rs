@@ -129,7 +129,7 @@ fn an_unusable_directory_is_explained() {
 
     // A missing archive is never opened, so nothing is written under /proc.
     let mounts = Command::new("findmnt").args(["-no", "OPTIONS", "/proc"]).output();
-    if mounts.is_ok_and(|it| String::from_utf8_lossy(&it.stdout).contains("noexec")) {
+    if mounts.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains("noexec")) {
         let source = image::Source::Archive(fixture.path("missing"));
         assert_fails(image::Cache::at("/proc/cache".into()).load(&source, &mut |_| {}), "noexec");
     }

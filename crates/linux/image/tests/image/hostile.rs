@@ -67,7 +67,7 @@ fn invalid_entries_are_refused() {
     assert_refused(new().file("a/.wh...", ""), "the whiteout names no file");
     assert_refused(new().file(&format!("{}\0b", "a".repeat(100)), ""), "NUL");
     assert_refused(new().entry(EntryType::new(b'Z'), "a", "", b""), "unknown entry type");
-    assert_refused(new().file("a", "").header(|it| it.set_uid(1 << 32)), "owner or group");
+    assert_refused(new().file("a", "").header(|header| header.set_uid(1 << 32)), "owner or group");
     let map = new().entry(EntryType::XHeader, "pax", "", b"22 GNU.sparse.map=3,9\n");
     assert_refused(map.file("a", "12345"), "invalid sparse map");
     let image = Builder::new(json!({"Env": ["A=\0"]}));
@@ -77,7 +77,7 @@ fn invalid_entries_are_refused() {
 #[test]
 fn limits_are_enforced() {
     let new = Layer::new;
-    assert_refused(new().file("a", "").header(|it| it.set_size(limits::BYTES)), "16 GiB");
+    assert_refused(new().file("a", "").header(|header| header.set_size(limits::BYTES)), "16 GiB");
     let hole = new().entry(EntryType::XHeader, "pax", "", b"34 GNU.sparse.size=99999999999999\n");
     assert_refused(hole.file("a", ""), "16 GiB");
     assert_refused(new().file(&"a".repeat(256), ""), "longer than 255 bytes");

@@ -60,7 +60,8 @@ fn nodes_keep_their_attributes_and_links() {
     let fixture = Fixture::new();
     let tree = fixture.load_image(&image_of([lower, upper])).unwrap().files().unwrap();
     let node = |path: &str| tree.resolve(path.as_bytes()).map(|node| &tree.nodes[node]);
-    let attributes = |path| node(path).map(|it| (it.mode, it.owner, it.group, it.modified as u64));
+    let attributes =
+        |path| node(path).map(|node| (node.mode, node.owner, node.group, node.modified as u64));
     assert_eq!(attributes("/"), Some((0o750, 0, 0, MODIFIED)));
     assert_eq!(attributes("/bin"), Some((0o755, 0, 0, 0)));
     assert_eq!(attributes("/a"), Some((0o4755, 7, 8, MODIFIED)));
@@ -81,7 +82,7 @@ fn rows_on_disk(root: &Path) -> Vec<Row> {
         let metadata = path.symlink_metadata().unwrap();
         let kind = if metadata.is_dir() {
             let mut children: Vec<_> =
-                path.read_dir().unwrap().map(|it| it.unwrap().path()).collect();
+                path.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
             children.sort();
             pending.extend(children.into_iter().rev());
             Kind::Directory(Default::default())
@@ -111,7 +112,7 @@ fn draw_layer(rng: &mut Rng, root: &Path) -> Layer {
     let pick = |rng: &mut Rng, wanted: &dyn Fn(&Row) -> bool| {
         let rows = rows_on_disk(root).into_iter().filter(wanted);
         let paths: Vec<_> =
-            [".".to_owned()].into_iter().chain(rows.map(|it| format!(".{}", it.0))).collect();
+            [".".to_owned()].into_iter().chain(rows.map(|row| format!(".{}", row.0))).collect();
         paths[rng.below(paths.len())].clone()
     };
     let mut whiteouts = Vec::new();
@@ -137,7 +138,7 @@ fn draw_layer(rng: &mut Rng, root: &Path) -> Layer {
         let (kind, mode, link) = (rng.below(6), 0o700 + rng.below(64) as u32, name(rng));
         let (contents, file) = (rng.below(1000).to_string(), pick(rng, &|row| row.1.contains('=')));
         let old = root.join(&path);
-        let is_directory = old.symlink_metadata().is_ok_and(|it| it.is_dir());
+        let is_directory = old.symlink_metadata().is_ok_and(|metadata| metadata.is_dir());
         let is_replaced = |other: &str| {
             let real = root.join(&parent).canonicalize().unwrap().join(old.file_name().unwrap());
             root.join(other).canonicalize().unwrap().starts_with(real)

@@ -123,8 +123,8 @@ impl ContentLog {
 
     /// Notes the rule by which the writes after `mark` were not synced.
     pub(crate) fn skip(&mut self, mark: Mark, rule: Rule) {
-        let later = self.pending.iter_mut().rev().take_while(|it| it.mark > mark);
-        later.for_each(|it| it.skipped = Some(rule));
+        let later = self.pending.iter_mut().rev().take_while(|pending| pending.mark > mark);
+        later.for_each(|pending| pending.skipped = Some(rule));
     }
 
     /// Returns whether a failed sync has made the cache differ from the disk and the log.
@@ -134,7 +134,7 @@ impl ContentLog {
 
     /// Iterates over the marks of the unsynced writes.
     pub(crate) fn marks(&self) -> impl Iterator<Item = Mark> {
-        self.pending.iter().map(|it| it.mark)
+        self.pending.iter().map(|pending| pending.mark)
     }
 
     /// Queues the `forgotten` pages that `write` is about to change, so that they are written back
@@ -156,7 +156,7 @@ impl ContentLog {
     /// Makes the writes up to `mark` durable: the data in `pages`, and all truncations and holes.
     /// Returns the mark of the last of them that has changed the length or the allocation.
     pub(crate) fn commit(&mut self, mark: Mark, pages: &Range<u64>) -> Option<Mark> {
-        let count = self.pending.partition_point(|it| it.mark <= mark);
+        let count = self.pending.partition_point(|pending| pending.mark <= mark);
         let (mut resized, mut left) = (None, Vec::<Pending>::new());
         for pending in self.pending.drain(..count) {
             let durable = Arc::make_mut(&mut self.durable);
@@ -164,10 +164,11 @@ impl ContentLog {
             if is_data {
                 let (inside, outside) = pending.split(pages);
                 inside.inspect(|inside| durable.apply(&inside.write));
-                left.extend(outside.map(|it| Pending { skipped: Some(Rule::SyncRange), ..it }));
+                left.extend(outside.map(|part| Pending { skipped: Some(Rule::SyncRange), ..part }));
             } else {
                 durable.apply(&pending.write);
-                left = left.into_iter().filter_map(|it| it.after(&pending.write)).collect();
+                left =
+                    left.into_iter().filter_map(|earlier| earlier.after(&pending.write)).collect();
             }
             if !is_data || durable.len() != len {
                 resized = Some(pending.mark);
@@ -182,16 +183,17 @@ impl ContentLog {
         for pending in std::mem::take(&mut self.pending) {
             if pending.mark <= mark && matches!(*pending.write, Write::Data { .. }) {
                 let (inside, outside) = pending.split(pages);
-                self.forgotten.extend(inside.iter().flat_map(|it| touched(&it.write)));
+                self.forgotten.extend(inside.iter().flat_map(|pending| touched(&pending.write)));
                 self.pending.extend(outside);
             } else {
                 self.pending.push(pending);
             }
         }
         // A page that was written during the sync is dirty again.
-        let later: Vec<_> = self.pending.iter().filter(|it| it.mark > mark).cloned().collect();
+        let later: Vec<_> =
+            self.pending.iter().filter(|pending| pending.mark > mark).cloned().collect();
         if let Some(last) = later.last() {
-            later.iter().for_each(|it| self.redirty(last.mark, &it.write, cache));
+            later.iter().for_each(|pending| self.redirty(last.mark, &pending.write, cache));
         }
     }
 
@@ -204,7 +206,7 @@ impl ContentLog {
         }
         // An unsynced truncation or hole has already taken a page's old blocks away.
         let mut disk = Pages::clone(&self.durable);
-        self.pending.iter().for_each(|it| disk.apply(&it.write));
+        self.pending.iter().for_each(|pending| disk.apply(&pending.write));
         disk.apply(&Write::Length(len));
         self.forgotten.retain(|page| pages.binary_search(page).is_err());
         self.evicted.extend(&pages);

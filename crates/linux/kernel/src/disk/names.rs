@@ -95,7 +95,8 @@ impl Change {
     /// Returns whether this change cannot be durable without an earlier one.
     fn depends_on(&self, earlier: &Self) -> bool {
         let creates = |inode| matches!(earlier.edits[..], [(_, Some(new))] if new == inode);
-        self.slots().any(|slot| earlier.slots().any(|it| it == slot) || creates(slot.directory))
+        self.slots()
+            .any(|slot| earlier.slots().any(|other| other == slot) || creates(slot.directory))
             || earlier.slots().any(|slot| Some(slot.directory) == self.removed_directory)
             || self.moves_directory && earlier.moves_directory
     }
@@ -153,7 +154,8 @@ impl NameLog {
             change.edits_or_names(inode) || change.concerns(inode) && !change.is_rename()
         });
         let journal = |needs: fn(&Change) -> bool| {
-            let mut own = self.pending.iter().filter(|(at, it)| *at <= mark && it.concerns(inode));
+            let mut own =
+                self.pending.iter().filter(|(at, change)| *at <= mark && change.concerns(inode));
             own.rfind(|(_, change)| needs(change)).map(|(at, _)| *at).max(resized)
         };
         let xfs = journal(|_| true);
@@ -171,7 +173,7 @@ impl NameLog {
         }
         let is_synced = |change: &Change| match profile.is_legacy() {
             true => change.edits_or_names(inode),
-            false => !change.unsynced_on.iter().any(|it| profile.includes(*it)),
+            false => !change.unsynced_on.iter().any(|file_system| profile.includes(*file_system)),
         };
         self.commit(self.select(mark, is_synced))
     }

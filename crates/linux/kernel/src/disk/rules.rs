@@ -45,7 +45,8 @@ impl Profile {
             (Self::Model(model), DirectoryOrder) => model == DiskModel::Posix,
             (Self::Model(_), _) => {
                 let observed = rule.observed_on();
-                observed.is_empty() || observed.iter().any(|it| self.includes(*it))
+                observed.is_empty()
+                    || observed.iter().any(|file_system| self.includes(*file_system))
             }
         }
     }

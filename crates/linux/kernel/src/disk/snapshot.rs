@@ -168,7 +168,8 @@ impl Writeback<'_> {
             Loss::ByFile(lost) => {
                 let all = self.report(&Loss::Listed(Vec::new()));
                 let locate = |(path, lost): &(Option<String>, Lost)| {
-                    let mut own = all.iter().filter(|it| path.iter().all(|path| *path == it.path));
+                    let mut own =
+                        all.iter().filter(|write| path.iter().all(|path| *path == write.path));
                     Some(Lost { write: own.nth(lost.write as usize)?.index, ..*lost })
                 };
                 return self.apply(&Loss::Listed(lost.iter().filter_map(locate).collect()), 0);
@@ -245,7 +246,9 @@ impl Writeback<'_> {
             (0..).zip(&self.units).map(|(index, unit)| self.unsynced(index, unit, after)).collect();
         for (inode, log) in &self.snapshot.files {
             let forgotten = log.forgotten.iter().map(|page| (page, Rule::FailedSync));
-            for (page, rule) in forgotten.chain(log.evicted.iter().map(|it| (it, Rule::Eviction))) {
+            for (page, rule) in
+                forgotten.chain(log.evicted.iter().map(|page| (page, Rule::Eviction)))
+            {
                 all.push(Unsynced {
                     index: all.len() as u32,
                     change: None,
@@ -313,10 +316,12 @@ fn content_rule(profile: Profile, steps: &[Step], later: &[Fate], len: u64) -> R
             Rule::AppendSuffix
         }
         (Order::Overwrite, _) => Rule::PageOrder,
-        (Order::Fill(start), _) if survivors().any(|(it, _)| is_beyond(it, start)) => {
+        (Order::Fill(start), _) if survivors().any(|(survivor, _)| is_beyond(survivor, start)) => {
             Rule::ReorderedAppend
         }
-        (Order::Fill(_), _) if survivors().any(|(it, _)| is_resize(it)) => Rule::ResizeBeforeData,
+        (Order::Fill(_), _) if survivors().any(|(survivor, _)| is_resize(survivor)) => {
+            Rule::ResizeBeforeData
+        }
         (Order::Fill(_), _) if profile.allows(Rule::SizeBeforeData) => Rule::SizeBeforeData,
         (Order::Fill(_), _) => Rule::ReorderedAppend,
     };

@@ -79,13 +79,16 @@ impl State {
                     !is_cut || *write == kept || units[*write].mark != units[kept].mark
                 };
                 let sectors = |write| if write == kept { sectors } else { 0 };
-                (kept..units.len()).filter(is_lost).map(|it| lost(it, sectors(it))).collect()
+                (kept..units.len()).filter(is_lost).map(|unit| lost(unit, sectors(unit))).collect()
             }
             Self::Journal { with_last_page } => {
                 let last = units.iter().rfind(|unit| with_last_page && unit.is_page());
                 let kept = last.and_then(|unit| unit.chain);
                 let pages = units.iter().enumerate().filter(|(_, unit)| unit.is_page());
-                pages.filter(|(_, it)| it.chain != kept).map(|(write, _)| lost(write, 0)).collect()
+                pages
+                    .filter(|(_, unit)| unit.chain != kept)
+                    .map(|(write, _)| lost(write, 0))
+                    .collect()
             }
             Self::Single(write) => vec![lost(write, 0)],
             Self::Subset(key) => {
@@ -111,7 +114,7 @@ fn families(writeback: &Writeback<'_>, since: u64, key: u64) -> [Vec<State>; 5] 
         let chain = units[*write].chain;
         *write < new.start
             && chain.is_some()
-            && units[new.clone()].iter().all(|it| it.chain == chain)
+            && units[new.clone()].iter().all(|unit| unit.chain == chain)
     };
     let singles = (0..units.len()).filter(|write| !takes_all_new(write)).map(State::Single);
     let tears = new.clone().flat_map(|kept| {

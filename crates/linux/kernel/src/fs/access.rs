@@ -51,8 +51,9 @@ impl Kernel {
     /// Gives a new inode its owner, and the group of its directory if that has the setgid bit.
     pub(super) fn claim(&mut self, inode: Ino, directory: Option<Ino>) {
         let Credentials { user, group, container, .. } = *self.credentials();
-        let shared = directory.filter(|it| self.fs[*it].mode & libc::S_ISGID != 0);
-        let shared = shared.filter(|_| container.is_some()).map(|it| self.fs[it].owner.group);
+        let shared = directory.filter(|parent| self.fs[*parent].mode & libc::S_ISGID != 0);
+        let shared =
+            shared.filter(|_| container.is_some()).map(|parent| self.fs[parent].owner.group);
         let inode = &mut self.fs[inode];
         inode.owner = Ownership { user: user.file, group: shared.unwrap_or(group.file) };
         if shared.is_some() && inode.is_directory() {

@@ -58,7 +58,8 @@ impl FileSystem {
             return self[inode].mount != Mount::Overlay;
         };
         let parent = &self[slot.directory];
-        matches!(&parent.body, Body::Directory(it) if it.entries.get(&slot.name) == Some(&inode))
+        let Body::Directory(directory) = &parent.body else { return false };
+        directory.entries.get(&slot.name) == Some(&inode)
             && parent.mount == self[inode].mount
             && self.is_in_image(slot.directory)
     }
@@ -144,9 +145,9 @@ impl Kernel {
         for entry in &changes.entries {
             let directory = entry.parent.map_or(Some(root), |index| inodes[index]);
             let directory = directory.filter(|directory| self.fs.is_own(machine, *directory));
-            inodes.push(
-                directory.and_then(|it| self.restore_entry(Some(container), it, entry, &inodes)),
-            );
+            inodes.push(directory.and_then(|directory| {
+                self.restore_entry(Some(container), directory, entry, &inodes)
+            }));
         }
     }
 
@@ -174,9 +175,8 @@ impl Kernel {
         let (tops, mut inodes) = (self.fs.tops(), Vec::<Option<Ino>>::new());
         for entry in &changes.entries {
             inodes.push(match entry.parent {
-                Some(index) => {
-                    inodes[index].and_then(|it| self.restore_entry(None, it, entry, &inodes))
-                }
+                Some(index) => inodes[index]
+                    .and_then(|directory| self.restore_entry(None, directory, entry, &inodes)),
                 None => {
                     let top = tops.iter().find(|(name, _)| name.as_bytes() == entry.name);
                     top.map(|(_, top)| self.restore_top(*top, entry))

@@ -153,7 +153,7 @@ impl Containers {
 
     /// Returns the container on a machine's disk.
     pub(crate) fn of_machine(&self, machine: Id) -> Option<ContainerId> {
-        self.all.iter().position(|it| it.machine == Some(machine)).map(ContainerId)
+        self.all.iter().position(|container| container.machine == Some(machine)).map(ContainerId)
     }
 }
 
@@ -183,7 +183,7 @@ impl Kernel {
         let Some(container) = self.container() else { return self.fs.path(directory) };
         let name = |inode: Ino| container.grafts.get(&inode).or(self.fs.name(inode));
         let slots: Vec<_> =
-            std::iter::successors(name(directory), |it| name(it.directory)).collect();
+            std::iter::successors(name(directory), |slot| name(slot.directory)).collect();
         let names: Vec<_> = slots.iter().rev().map(|slot| &slot.name[..]).collect();
         [b"/", &names.join(&b'/')[..]].concat()
     }
@@ -234,11 +234,11 @@ impl Kernel {
         for (path, inode) in mounts {
             if fs[inode].mount != Mount::System {
                 continue;
-            } else if let Some(index) = GENERATED.iter().position(|it| *it == path) {
+            } else if let Some(index) = GENERATED.iter().position(|generated| *generated == path) {
                 fs[inode].body = file(&*texts[index]);
             } else if let Ok(directory) = fs[inode].directory() {
                 let names = directory.entries.keys();
-                let added = names.filter(|it| !directory.imported.contains_key(*it)).cloned();
+                let added = names.filter(|name| !directory.imported.contains_key(*name)).cloned();
                 for name in added.collect::<Vec<_>>() {
                     let old = fs.set_entry(&Slot { directory: inode, name }, None);
                     old.into_iter().for_each(|old| fs.evict(old));
@@ -259,7 +259,10 @@ impl FileSystem {
             let (old, mount_points) = (disk.root, self.mount_points);
             disk.format(root);
             // The test's own code finds the root where the disk has always been.
-            let entries = self[mount_points].directory().into_iter().flat_map(|it| &mut it.entries);
+            let entries = self[mount_points]
+                .directory()
+                .into_iter()
+                .flat_map(|directory| &mut directory.entries);
             entries.filter(|(_, inode)| **inode == old).for_each(|(_, inode)| *inode = root);
         }
         let (grafts, volumes, inner, mounts, read_only) = Default::default();
@@ -271,7 +274,8 @@ impl FileSystem {
         };
         self.mount_runtime(&mut container).map_err(|error| describe("/etc", error))?;
         let mut volumes = container.spec.volumes.clone();
-        volumes.sort_by_key(|volume| volume.path.split('/').filter(|it| !it.is_empty()).count());
+        volumes
+            .sort_by_key(|volume| volume.path.split('/').filter(|part| !part.is_empty()).count());
         // All are created first, because each starts with the image's files, not an outer mount's.
         for volume in volumes {
             let created = self.create_volume(&container, &volume);
@@ -283,7 +287,8 @@ impl FileSystem {
             attached.map_err(|error| describe(&volume.path, error))?;
         }
         let directory = &container.spec.directory;
-        self.locate(&container, &format!("{directory}/.")).map_err(|it| describe(directory, it))?;
+        self.locate(&container, &format!("{directory}/."))
+            .map_err(|error| describe(directory, error))?;
         Ok(container)
     }
 
@@ -350,7 +355,10 @@ impl FileSystem {
     pub(super) fn locate(&mut self, container: &Mounted, path: &str) -> Result<Slot, Errno> {
         const MAX_STEPS: u32 = 4096;
         let split = |path: &[u8]| -> Vec<Vec<u8>> {
-            path.rsplit(|it| *it == b'/').filter(|it| !it.is_empty()).map(Vec::from).collect()
+            path.rsplit(|byte| *byte == b'/')
+                .filter(|part| !part.is_empty())
+                .map(Vec::from)
+                .collect()
         };
         let (mut names, mut ancestors) = (split(path.as_bytes()), Vec::new());
         for _ in 0..MAX_STEPS {

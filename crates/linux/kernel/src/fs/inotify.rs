@@ -85,7 +85,7 @@ impl Kernel {
     pub(crate) fn add_watch(&mut self, file: FileId, inode: Ino, mask: u32) -> Result<i32, Errno> {
         let id = self.inotify(file)?.last_id + 1;
         let watches = self.fs.watches.by_inode.entry(inode).or_default();
-        let Some(old) = watches.iter_mut().find(|it| it.instance == file) else {
+        let Some(old) = watches.iter_mut().find(|watch| watch.instance == file) else {
             watches.push(Watch { instance: file, id, mask });
             self.inotify(file)?.last_id = id;
             return Ok(id);
@@ -99,7 +99,8 @@ impl Kernel {
 
     /// Removes one watch of an instance, or all of them. Returns whether there was any.
     pub(crate) fn remove_watches(&mut self, file: FileId, id: Option<i32>) -> bool {
-        let matches = |it: &mut Watch| it.instance == file && id.is_none_or(|id| id == it.id);
+        let matches =
+            |watch: &mut Watch| watch.instance == file && id.is_none_or(|id| id == watch.id);
         let mut removed = Vec::new();
         self.fs.watches.by_inode.retain(|_, watches| {
             removed.extend(watches.extract_if(.., matches));

@@ -68,7 +68,7 @@ impl Locks {
             let owner = self.conflict(lock)?.owner;
             matches!(owner, Owner::Process(_)).then_some(owner)
         };
-        let next = |owner: &Owner| blocker(wanted().find(|it| it.owner == *owner)?);
+        let next = |owner: &Owner| blocker(wanted().find(|lock| lock.owner == *owner)?);
         let mut chain = std::iter::successors(blocker(lock), next).take(waiting.len() + 1);
         chain.any(|owner| owner == lock.owner)
     }

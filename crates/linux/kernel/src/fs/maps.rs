@@ -62,7 +62,7 @@ pub(crate) struct Locked {
 
 impl Locked {
     pub(crate) fn overlaps(&self, addresses: &Range<usize>) -> bool {
-        self.ranges.iter().any(|it| it.start < addresses.end && addresses.start < it.end)
+        self.ranges.iter().any(|range| range.start < addresses.end && addresses.start < range.end)
     }
 
     /// Locks or unlocks a range. An allocator may unmap memory while it holds its lock, so locking
@@ -87,7 +87,7 @@ impl Maps {
     pub(super) fn fork(&mut self, parent: Pid, child: Pid) {
         let inherited = self.files.iter().filter(|map| map.process == Some(parent));
         let copies: Vec<_> =
-            inherited.map(|it| Map { process: Some(child), ..it.clone() }).collect();
+            inherited.map(|map| Map { process: Some(child), ..map.clone() }).collect();
         self.files.extend(copies);
     }
 

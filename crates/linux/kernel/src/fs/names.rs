@@ -269,7 +269,7 @@ impl Kernel {
         }
         let is_moved = |inode: &Ino| change.edits.iter().any(|(_, to)| *to == Some(*inode));
         let unlinked =
-            displaced.iter().copied().find(|it| !is_moved(it) && !fs[*it].is_directory());
+            displaced.iter().copied().find(|inode| !is_moved(inode) && !fs[*inode].is_directory());
         change.unlinked = unlinked;
         let mark = fs.next_mark();
         if own {

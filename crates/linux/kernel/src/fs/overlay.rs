@@ -89,10 +89,10 @@ impl FileSystem {
             None => Vec::new(),
             Some(Lower::Host(ref path)) => {
                 self.observe_path(path, Observation::Listing);
-                host::list(path).map_err(errno)?.into_iter().map(|it| it.into_vec()).collect()
+                host::list(path).map_err(errno)?.into_iter().map(|name| name.into_vec()).collect()
             }
             Some(Lower::Image(nodes, index)) => {
-                nodes[index].children().into_iter().flatten().map(|it| it.0.clone()).collect()
+                nodes[index].children().into_iter().flatten().map(|child| child.0.clone()).collect()
             }
         };
         for name in names {
@@ -112,7 +112,7 @@ impl FileSystem {
         let Some((entry, mut mode)) = host::inspect(&path).map_err(errno)? else { return Ok(None) };
         let number = number(&self.slot_path(slot));
         // Python recompiles its library if the sources' mtimes differ from those in its cache.
-        let is_library = path.extension().is_some_and(|it| it == "py")
+        let is_library = path.extension().is_some_and(|extension| extension == "py")
             && (is_installed(&path) || self.is_host_tree(slot.directory));
         let seconds = is_library.then(|| host::modified(&path)).flatten();
         let time = seconds.map_or(LONG_AGO, |seconds| Timespec { seconds, nanos: 0 });

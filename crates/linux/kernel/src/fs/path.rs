@@ -135,7 +135,7 @@ impl Kernel {
         let mut walk = Walk { kernel: self, here, links: 0 };
         let parent = walk.parent(start, path)?;
         let (parent, inode) = walk.finish(parent, follow, create)?;
-        if let Some(inode) = inode.filter(|it| !create && !self.fs[*it].is_directory()) {
+        if let Some(inode) = inode.filter(|inode| !create && !self.fs[*inode].is_directory()) {
             self.fs.note_sighting(here, inode, false);
         }
         Ok((parent, inode))
@@ -301,7 +301,11 @@ impl FileSystem {
             _ if self.is_removed(inode) => 0,
             // As on Btrfs, 1 says that subdirectories are not counted.
             Body::Directory(_) if self[inode].mount == Mount::Overlay => 1,
-            Body::Directory(it) if it.lower.is_some() || !it.imported.is_empty() => 1,
+            Body::Directory(directory)
+                if directory.lower.is_some() || !directory.imported.is_empty() =>
+            {
+                1
+            }
             Body::Directory(directory) => {
                 2 + directory.entries.values().filter(|i| self[**i].is_directory()).count() as u32
             }

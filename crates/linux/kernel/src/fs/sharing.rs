@@ -21,8 +21,10 @@ impl FileSystem {
     /// Notes that a machine looks at an inode. Only machines without a disk run a test's commands.
     pub(crate) fn note_sighting(&mut self, reader: Id, inode: Ino, reads_contents: bool) {
         // Any program may change the list of `/tmp`, for example by writing its pid file.
-        let is_tmp =
-            self[inode].names.iter().any(|(_, it)| self.is_root(it.directory) && it.name == b"tmp");
+        let is_tmp = self[inode]
+            .names
+            .iter()
+            .any(|(_, slot)| self.is_root(slot.directory) && slot.name == b"tmp");
         let change = self[inode].last_change.filter(|change| change.writer != reader && !is_tmp);
         if let Some(change) = change.filter(|_| !self.disks.contains_key(&reader)) {
             let seen = self.sightings.entry((reader, inode)).or_insert((change, false));

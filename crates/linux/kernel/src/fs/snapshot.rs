@@ -104,7 +104,10 @@ impl Kernel {
                 Content::HardLink(first) => inodes[*first],
                 _ => self.fs.allocate_content(root, content, *mode).expect("a whole disk's entry"),
             };
-            let slot = Slot { directory: parent.map_or(root, |it| inodes[it]), name: name.clone() };
+            let slot = Slot {
+                directory: parent.map_or(root, |parent| inodes[parent]),
+                name: name.clone(),
+            };
             self.change_names(Id::TEST, Change::create(slot, inode));
             inodes.push(inode);
         }

@@ -93,7 +93,8 @@ impl FileSystem {
         }
         let boot = date.map(|date| format!("btime {}", date.saturating_sub(UPTIME / SECOND)));
         for (path, text) in FILES {
-            let text = boot.as_ref().map_or(text.into(), |it| text.replace("btime 1766225600", it));
+            let text =
+                boot.as_ref().map_or(text.into(), |line| text.replace("btime 1766225600", line));
             let mut file = File::default();
             file.apply(&Write::Data { offset: 0, bytes: text.into() });
             self.add_system(path, Body::File(file), 0o444);
@@ -120,7 +121,7 @@ impl FileSystem {
     pub(super) fn is_unmodeled(&self, slot: &Slot) -> bool {
         let proc = self.parent(self.parent(self.descriptor_links));
         let mut ancestors =
-            std::iter::successors(Some(slot.directory), |it| Some(self.parent(*it)));
+            std::iter::successors(Some(slot.directory), |directory| Some(self.parent(*directory)));
         if self[slot.directory].mount != Mount::System {
             return false;
         }
@@ -130,7 +131,7 @@ impl FileSystem {
         // This directory has only a few of its real entries.
         let is_partial = self.path(slot.directory) == b"/proc/net";
         (is_partial || UNMODELED.split(' ').any(|name| name.as_bytes() == &slot.name[..]))
-            && ancestors.find(|it| [proc, ROOT].contains(it)) == Some(proc)
+            && ancestors.find(|ancestor| [proc, ROOT].contains(ancestor)) == Some(proc)
     }
 
     /// Adds an empty file that all machines may write.
@@ -174,7 +175,7 @@ impl Kernel {
         if fd <= libc::STDERR_FILENO {
             return;
         }
-        let file = self.descriptors.resolve(fd).ok().and_then(|it| self.descriptors.file(it).ok());
+        let file = self.descriptors.resolve(fd).ok().and_then(|id| self.descriptors.file(id).ok());
         let open = file.is_some_and(|file| file.machine == here);
         let slot = Slot { directory: self.fs.descriptor_links, name: fd.to_string().into() };
         if !open {

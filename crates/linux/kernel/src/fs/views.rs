@@ -56,11 +56,12 @@ impl Kernel {
     /// special.
     pub(super) fn view(&mut self, here: Id, pid: Pid, slot: &Slot) -> Option<Option<Ino>> {
         if slot.name == ANTITHESIS_LIBRARY {
-            let is_loading = self.programs.processes.get(&pid).is_some_and(|it| it.is_loading);
+            let is_loading =
+                self.programs.processes.get(&pid).is_some_and(|process| process.is_loading);
             return (!is_loading || self.container().is_none()).then_some(None);
         }
         let directory = &self.fs[slot.directory];
-        let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc")
+        let is_etc = directory.names.first().is_some_and(|(_, slot)| slot.name == b"etc")
             && directory.volume == VolumeId::default();
         if directory.mount != Mount::System && !is_etc {
             return None;
@@ -158,7 +159,7 @@ impl FileSystem {
     /// reused, unless it is an open file.
     fn add_view(&mut self, here: Id, slot: &Slot, body: Body, mode: u32) -> Ino {
         let key = (here, slot.clone());
-        let is_free = |it: &&Ino| self[**it].opens == 0 || self[**it].is_directory();
+        let is_free = |inode: &&Ino| self[**inode].opens == 0 || self[**inode].is_directory();
         if let Some(&inode) = self.views.get(&key).filter(is_free) {
             (self[inode].body, self[inode].mode) = (body, mode);
             return inode;
@@ -190,11 +191,16 @@ impl FileSystem {
         }
 
         // The directory of an installed `tribunal`, such as /usr/bin, is no build directory.
-        let build =
-            self.host.program.parent().filter(|it| it.ends_with("deps")).and_then(Path::parent);
+        let build = self
+            .host
+            .program
+            .parent()
+            .filter(|directory| directory.ends_with("deps"))
+            .and_then(Path::parent);
         let package = project_root().unwrap_or(&self.host.working_directory);
         let inside = self.host.working_directory.strip_prefix(package).unwrap_or("".as_ref());
-        let inside: Vec<_> = inside.iter().map(|it| it.to_string_lossy().into_owned()).collect();
+        let inside: Vec<_> =
+            inside.iter().map(|part| part.to_string_lossy().into_owned()).collect();
         let aliases = [(".target", build), (".package", Some(package))];
         let aliases = aliases.map(|(name, path)| (name, path.unwrap_or("/".as_ref()).to_owned()));
         let mut text = text.as_bytes().to_vec();
@@ -206,8 +212,8 @@ impl FileSystem {
                 let root = self.provide_directory(self.mount_points, name, Some(host));
                 if name == ".package" {
                     let own =
-                        inside.iter().fold(root, |at, it| self.provide_directory(at, it, None));
-                    GENERATED.iter().for_each(|it| _ = self.provide_directory(own, it, None));
+                        inside.iter().fold(root, |at, name| self.provide_directory(at, name, None));
+                    GENERATED.iter().for_each(|name| _ = self.provide_directory(own, name, None));
                 }
             }
             text = replaced;

@@ -105,7 +105,7 @@ impl FileSystem {
                 self.inodes[inode.0].names.push((LinkId(self.links_made), slot.clone()));
                 self.disk_of(inode)
                     .into_iter()
-                    .for_each(|it| it.names.add_durable(slot.clone(), inode));
+                    .for_each(|disk| disk.names.add_durable(slot.clone(), inode));
             }
             container.grafts.insert(inode, slot.clone());
             container.inner.insert(slot, inode);
@@ -155,8 +155,9 @@ impl FileSystem {
                 Mount::System => false,
                 mount => is_inner || mount != Mount::Disk(machine),
             };
-            let files = self.inodes.iter().filter(|it| it.volume == self[top].volume);
-            let times = files.filter(|it| it.changed != it.created).map(|it| it.changed);
+            let files = self.inodes.iter().filter(|inode| inode.volume == self[top].volume);
+            let times =
+                files.filter(|inode| inode.changed != inode.created).map(|inode| inode.changed);
             let words = times.flat_map(|time| [time.seconds as u64, time.nanos as u64]);
             is_omitted.then(|| (volume.path.clone(), words.fold(0, mix)))
         });

@@ -46,7 +46,9 @@ pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usiz
 /// Runs the handlers of the signals that this thread has pending and has not blocked.
 fn handle_signals() {
     let thread = current();
-    while let Some((signal, code, action)) = with_kernel(|it| it.signals.take_pending(thread)) {
+    while let Some((signal, code, action)) =
+        with_kernel(|kernel| kernel.signals.take_pending(thread))
+    {
         if action.handler == libc::SIG_DFL {
             with_kernel(|kernel| kernel.apply_default_action(thread, signal));
             continue;

@@ -42,7 +42,7 @@ extern "C" fn on_signal(_: c_int, _: *mut siginfo_t, frame: *mut c_void) {
     // SAFETY: the call has no preconditions. On x86-64, glibc returns the thread pointer.
     let thread_pointer =
         std::ptr::with_exposed_provenance_mut(unsafe { libc::pthread_self() } as _);
-    STOPPED.iter().zip([frame, thread_pointer]).for_each(|(to, it)| to.store(it, Relaxed));
+    STOPPED.iter().zip([frame, thread_pointer]).for_each(|(to, value)| to.store(value, Relaxed));
     HAS_STOPPED.open();
     raw::park_forever();
 }
@@ -57,7 +57,7 @@ impl Parked {
             return Err(io::Error::last_os_error());
         }
         HAS_STOPPED.pass();
-        let [frame, thread_pointer] = STOPPED.each_ref().map(|it| it.load(Relaxed));
+        let [frame, thread_pointer] = STOPPED.each_ref().map(|stored| stored.load(Relaxed));
         let id_word =
             thread_pointer.wrapping_byte_add(id_offset().ok_or(io::ErrorKind::Unsupported)?);
         Ok(Self { frame, thread_pointer, id_word })

@@ -137,14 +137,15 @@ pub fn simulate_with_snapshots<T: Send>(
     let simulation = SIMULATION.try_lock().ok().and_then(|mut simulation| simulation.take());
     // Whatever has happened since a missing call may be its consequence.
     simulation
-        .and_then(|it| list_missing_calls(&it.kernel.programs.missing.calls))
+        .and_then(|simulation| list_missing_calls(&simulation.kernel.programs.missing.calls))
         .map_or(end, Err)?;
     Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
 /// Refuses a partial simulation, unless the test has asked for one.
 fn require_traps(config: &Config) -> Result<(), Halt> {
-    let is_allowed = || std::env::var_os("TRIBUNAL_ALLOW_UNTRAPPED").is_some_and(|it| it == "1");
+    let is_allowed =
+        || std::env::var_os("TRIBUNAL_ALLOW_UNTRAPPED").is_some_and(|value| value == "1");
     if traps::are_enabled() || config.interpose_only || is_allowed() {
         return Ok(());
     }
@@ -257,7 +258,9 @@ fn watch(
     };
     let (mut started, mut period, mut renewals) = (Instant::now(), *deadline, 0);
     loop {
-        let event = wait(deadline.map_or(Duration::MAX, |it| it.saturating_sub(started.elapsed())));
+        let event = wait(
+            deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(started.elapsed())),
+        );
         let may_renew = event.is_none() && extends && renewals < MAX_RENEWALS;
         if may_renew && HAS_PROGRESSED.swap(false, Ordering::Relaxed) {
             renewals += 1;

@@ -293,7 +293,8 @@ pub fn source_lines(package: &Path, folders: &[&str]) -> BTreeMap<u64, String> {
 pub fn call_site(change: u64, depth: usize) -> Vec<String> {
     const WRAPPERS: [&str; 5] =
         ["std::", "rustix::", "store::run::", "store::adapter::", "store::options::"];
-    let stack = lock(&CHANGED).iter().find(|(changes, _)| changes.contains(&change)).map(|it| it.1);
+    let stack =
+        lock(&CHANGED).iter().find(|(changes, _)| changes.contains(&change)).map(|entry| entry.1);
     let package = std::env::current_dir().unwrap_or_default();
     let is_program = |address: &usize| {
         let object = |address| object_at(address).map(|(start, _)| start);
@@ -305,7 +306,8 @@ pub fn call_site(change: u64, depth: usize) -> Vec<String> {
         match source {
             // The C library's functions are defined in this crate, and have no path.
             None if !name.contains("::") => None,
-            None => (!WRAPPERS.iter().any(|it| name.starts_with(it))).then_some((function, false)),
+            None => (!WRAPPERS.iter().any(|wrapper| name.starts_with(wrapper)))
+                .then_some((function, false)),
             Some((file, line)) => {
                 let text = format!("{}:{line}", program_file(&package, &file)?);
                 Some((text, file.starts_with(&package)))
@@ -330,7 +332,7 @@ fn program_file(package: &Path, file: &Path) -> Option<String> {
     if let Ok(own) = file.strip_prefix(package) {
         return Some(own.display().to_string());
     }
-    let in_registry = path.split_once("/registry/src/").and_then(|(_, it)| it.split_once('/'));
+    let in_registry = path.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/'));
     let is_foreign = FOREIGN.iter().any(|part| path.contains(part)) || is_harness_source(&path);
     (!is_foreign).then(|| in_registry.map_or(&*path, |(_, path)| path).to_owned())
 }

@@ -88,14 +88,14 @@ impl Kernel {
         let is_hidden = |id: &Id| {
             let mut processes = self.programs.processes.values();
             self.net.hidden_while_down.contains(id)
-                && !processes.any(|it| it.machine == *id && it.status.is_none())
+                && !processes.any(|process| process.machine == *id && process.status.is_none())
         };
         named.retain(|id| !(is_in_container && is_hidden(id)));
         named.retain(|id| vanished.iter().all(|fault| fault.machine != *id));
         let running = named.iter().filter(|id| !is_hidden(id)).map(|id| &self.machines[id.0]);
         let all: Vec<_> = running
-            .filter(|it| it.is_up && it.pids.entrypoint().is_some())
-            .map(|it| it.ip)
+            .filter(|machine| machine.is_up && machine.pids.entrypoint().is_some())
+            .map(|machine| machine.ip)
             .collect();
         let result = match named.first() {
             None => Err(LookupError::NoSuchName),
@@ -135,7 +135,9 @@ impl Kernel {
         let is_in_container = pid.is_some_and(|pid| self.credentials_of(pid).container.is_some());
         let key = name.to_ascii_lowercase();
         let (kind, delay, result) = match key.strip_suffix(".in-addr.arpa") {
-            Some(reversed) => (TYPE_PTR, 0, self.name_of(reversed).map(|it| vec![encode_name(it)])),
+            Some(reversed) => {
+                (TYPE_PTR, 0, self.name_of(reversed).map(|name| vec![encode_name(name)]))
+            }
             None => {
                 let (delay, result) = self.look_up_all(asker, is_in_container, &name);
                 // The AAAA query that accompanies each A query must not take a turn.
@@ -176,9 +178,11 @@ impl Kernel {
 
     /// Returns the name of the machine with an address whose parts are in reverse order.
     fn name_of(&self, reversed: &str) -> Result<&str, LookupError> {
-        let ip = reversed.parse::<Ipv4Addr>().map(|it| Ipv4Addr::from(it.to_bits().swap_bytes()));
-        let machine = self.machines.iter().find(|it| Ok(it.ip) == ip);
-        machine.map(|it| &*it.name).ok_or(LookupError::NoSuchName)
+        let ip = reversed
+            .parse::<Ipv4Addr>()
+            .map(|address| Ipv4Addr::from(address.to_bits().swap_bytes()));
+        let machine = self.machines.iter().find(|machine| Ok(machine.ip) == ip);
+        machine.map(|machine| &*machine.name).ok_or(LookupError::NoSuchName)
     }
 }
 

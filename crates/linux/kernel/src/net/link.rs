@@ -155,7 +155,9 @@ impl Kernel {
             return held.push(packet);
         }
         let (count, end) = self.net.standstill;
-        if self.now < end && matches!(&packet.body, Body::Tcp(it) if it.connection() < count) {
+        if self.now < end
+            && matches!(&packet.body, Body::Tcp(segment) if segment.connection() < count)
+        {
             return self.schedule_arrival(end, packet);
         }
         let Packet { from, to, body } = packet;

@@ -43,7 +43,7 @@ impl Net {
         let Netlink { common, port, .. } = &mut self.netlink[id];
         if *port == 0 {
             let mut ports = [common.pid].into_iter().chain((i32::MIN..-4096).rev());
-            let free = ports.find(|it| self.netlink_ports.insert((common.machine, *it as u32)));
+            let free = ports.find(|port| self.netlink_ports.insert((common.machine, *port as u32)));
             *port = free.unwrap_or(0) as u32;
         }
         *port

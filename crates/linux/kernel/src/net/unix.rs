@@ -377,7 +377,7 @@ impl Kernel {
         received.ancillary.sender = Some(process.unwrap_or(0));
         let separates = self.net.unix[id].passes_credentials();
         let messages = self.net.unix[id].queue.iter_mut();
-        for message in messages.take_while(|it| !separates || it.process == process) {
+        for message in messages.take_while(|message| !separates || message.process == process) {
             let unread = &message.bytes[message.consumed..];
             let count = unread.len().min(limit - received.bytes.len());
             received.bytes.extend_from_slice(&unread[..count]);

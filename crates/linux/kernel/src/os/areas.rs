@@ -43,7 +43,7 @@ pub(crate) fn areas(thread: usize) -> io::Result<Vec<Area>> {
         } else if let Some((area, size)) = areas.last_mut().zip(line.strip_prefix("Anonymous:")) {
             area.anonymous = kilobytes(size).unwrap_or(0);
         } else if let Some((area, flags)) = areas.last_mut().zip(line.strip_prefix("VmFlags:")) {
-            let set = ADVICE.iter().filter(|(name, _)| flags.split(' ').any(|it| it == *name));
+            let set = ADVICE.iter().filter(|(name, _)| flags.split(' ').any(|flag| flag == *name));
             area.fork_advice = set.map(|(_, advice)| *advice).collect();
         }
     }
@@ -57,7 +57,8 @@ fn parse(line: &str) -> Option<Area> {
     let [addresses, mode, offset, _device, inode] = [(); 5].map(|()| words.next().unwrap_or(""));
     let ((start, end), path) = (addresses.split_once('-')?, words.next().unwrap_or("").trim());
     let rights = [('r', libc::PROT_READ), ('w', libc::PROT_WRITE), ('x', libc::PROT_EXEC)];
-    let protection = rights.iter().filter(|it| mode.contains(it.0)).map(|it| it.1).sum();
+    let protection =
+        rights.iter().filter(|right| mode.contains(right.0)).map(|right| right.1).sum();
     let sharing = match path {
         MemoryFile::PATH => {
             let (inode, offset) = (inode.parse().ok()?, hex(offset)? as u64);
@@ -82,7 +83,8 @@ fn available(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
         ("memory.max", "memory.stat", ["anon ", "shmem "]),
         ("memory/memory.limit_in_bytes", "memory/memory.stat", ["total_rss ", "total_shmem "]),
     ];
-    let field = |text: &str, name| Some(text.lines().find_map(|it| it.strip_prefix(name))?.into());
+    let field =
+        |text: &str, name| Some(text.lines().find_map(|line| line.strip_prefix(name))?.into());
     let number = |text: String| text.trim().parse::<u64>().ok();
     let container = CGROUPS.iter().find_map(|(limit, statistics, names)| {
         let limit = number(read(&format!("/sys/fs/cgroup/{limit}"))?)?;
@@ -90,7 +92,7 @@ fn available(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
         let used = names.iter().filter_map(|name| number(field(&statistics, *name)?));
         Some(limit.saturating_sub(used.sum()))
     });
-    let host = read("/proc/meminfo").and_then(|it| kilobytes(&field(&it, "MemAvailable:")?));
+    let host = read("/proc/meminfo").and_then(|text| kilobytes(&field(&text, "MemAvailable:")?));
     host.into_iter().chain(container).min()
 }
 

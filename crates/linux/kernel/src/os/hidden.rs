@@ -38,7 +38,7 @@ pub(super) fn is_hidden(path: &Path) -> bool {
     // Saving creates an output's parent directories too.
     !project.starts_with(path)
         && outputs.iter().any(|output| output.starts_with(path))
-        && fs::read_dir(path).is_ok_and(|all| all.flatten().all(|it| is_hidden(&it.path())))
+        && fs::read_dir(path).is_ok_and(|all| all.flatten().all(|entry| is_hidden(&entry.path())))
 }
 
 /// Returns whether a path belongs to an installed Python package or to Python's own library.
@@ -51,9 +51,13 @@ pub(crate) fn is_installed(path: &Path) -> bool {
 /// Returns whether a path is in a directory below the project that `pip install --target` has
 /// filled.
 fn is_pip_target(path: &Path, project: &Path) -> bool {
-    let is_metadata =
-        |entry: fs::DirEntry| entry.path().extension().is_some_and(|it| it == "dist-info");
-    let mut directories = path.ancestors().skip(1).take_while(|it| !project.starts_with(it));
+    let is_metadata = |entry: fs::DirEntry| {
+        entry.path().extension().is_some_and(|extension| extension == "dist-info")
+    };
+    let mut directories =
+        path.ancestors().skip(1).take_while(|directory| !project.starts_with(directory));
     path.starts_with(super::files::project_root().unwrap_or(project))
-        && directories.any(|it| fs::read_dir(it).is_ok_and(|all| all.flatten().any(is_metadata)))
+        && directories.any(|directory| {
+            fs::read_dir(directory).is_ok_and(|all| all.flatten().any(is_metadata))
+        })
 }

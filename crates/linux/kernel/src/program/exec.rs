@@ -61,8 +61,9 @@ impl Kernel {
 
     /// Fails with `ETXTBSY` if a process on the machine is executing a file.
     pub(crate) fn check_not_running(&self, here: Id, inode: Ino) -> SysResult<()> {
-        let mut live = self.programs.processes.values().filter(|it| it.status.is_none());
-        let is_running = live.any(|it| it.machine == here && it.image.inode == Some(inode));
+        let mut live = self.programs.processes.values().filter(|process| process.status.is_none());
+        let is_running =
+            live.any(|process| process.machine == here && process.image.inode == Some(inode));
         if is_running { fail(libc::ETXTBSY) } else { Ok(()) }
     }
 
@@ -82,7 +83,8 @@ impl Kernel {
             let line = script.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
             // A virtual environment's scripts name their interpreter by its path on the host.
             let line = self.portable(OsStr::from_bytes(line));
-            let words = line.splitn(2, u8::is_ascii_whitespace).map(|it| it.trim_ascii().to_vec());
+            let words =
+                line.splitn(2, u8::is_ascii_whitespace).map(|word| word.trim_ascii().to_vec());
             let rest = image.arguments.drain(..).skip(1);
             image.arguments = words.chain([path]).chain(rest).collect();
             path = image.arguments[0].clone();
@@ -104,7 +106,8 @@ impl Kernel {
         let elf = self.read_executable(here, path, &mut image)?;
         let is_musl = |path: &Vec<u8>| path.ends_with(b"/ld-musl-x86_64.so.1");
         image.has_libc_linker = self.container().is_some() && elf.interpreter.iter().any(is_musl);
-        let linker = elf.interpreter.as_ref().map(|it| Elf::parse(self.executable(here, it)?.1));
+        let linker =
+            elf.interpreter.as_ref().map(|path| Elf::parse(self.executable(here, path)?.1));
         let linker = linker.transpose()?;
         let (real, id) = (Arc::new(child::Thread::launch()?), self.programs.next_space());
         let space = Arc::new(Space::new(id));

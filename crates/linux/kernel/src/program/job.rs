@@ -50,7 +50,7 @@ impl Jobs {
 
     /// Returns whether a job's output stays out of the log.
     pub(super) fn is_quiet(&self, job: Job) -> bool {
-        self.open.get(&job).is_some_and(|it| it.is_quiet)
+        self.open.get(&job).is_some_and(|open| open.is_quiet)
     }
 
     /// Takes the result of a job that has ended.
@@ -110,10 +110,10 @@ impl Kernel {
     /// has the status of `SIGXFSZ`. It is left for the harness to kill.
     pub(crate) fn end_overflowing_job(&mut self, pid: Pid) -> bool {
         let is_full =
-            |it: &Open| it.is_quiet && it.stdout.len() + it.stderr.len() > MAX_QUIET_OUTPUT;
+            |open: &Open| open.is_quiet && open.stdout.len() + open.stderr.len() > MAX_QUIET_OUTPUT;
         let job = self.programs.process(pid).job;
         let open = job.and_then(|job| self.programs.jobs.open.get_mut(&job));
-        let Some(open) = open.filter(|it| it.is_broken || is_full(it)) else { return false };
+        let Some(open) = open.filter(|open| open.is_broken || is_full(open)) else { return false };
         let status = if open.is_broken { libc::SIGPIPE } else { libc::SIGXFSZ };
         (open.status, self.programs.has_news) = (Some(status), true);
         self.interrupt_harness();
@@ -123,8 +123,11 @@ impl Kernel {
     /// Kills all processes of a job, and discards its result.
     pub(crate) fn kill_job(&mut self, job: Job) {
         self.programs.jobs.open.remove(&job);
-        let is_alive = |it: &super::Process| it.job == Some(job) && it.status.is_none();
-        while let Some((&pid, _)) = self.programs.processes.iter().find(|(_, it)| is_alive(it)) {
+        let is_alive =
+            |process: &super::Process| process.job == Some(job) && process.status.is_none();
+        while let Some((&pid, _)) =
+            self.programs.processes.iter().find(|(_, process)| is_alive(process))
+        {
             self.exit_process(pid, libc::SIGKILL);
         }
     }

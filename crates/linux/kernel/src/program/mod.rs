@@ -420,7 +420,7 @@ impl Kernel {
 
     /// Returns the number of threads and zombies on a machine.
     fn count_tasks(&self, machine: Id) -> usize {
-        let own = self.programs.processes.values().filter(|it| it.machine == machine);
+        let own = self.programs.processes.values().filter(|process| process.machine == machine);
         own.map(|process| process.threads.len().max(1)).sum()
     }
 
@@ -500,10 +500,13 @@ impl Kernel {
         self.release_process(pid);
         self.end_job(pid, status);
         self.programs.process(pid).status = Some(status);
-        let family =
-            self.programs.processes.iter().filter(|(id, it)| [**id, it.parent].contains(&pid));
+        let family = self
+            .programs
+            .processes
+            .iter()
+            .filter(|(id, process)| [**id, process.parent].contains(&pid));
         let anchors = family.filter(|(id, _)| self.anchors_group(**id));
-        let groups: Set<Pid> = anchors.map(|(_, it)| it.group).collect();
+        let groups: Set<Pid> = anchors.map(|(_, process)| process.group).collect();
         self.give_up_children(machine, pid, parent);
         self.report_end(pid, status);
         groups.into_iter().for_each(|group| self.hang_up_if_orphaned(machine, group));
@@ -513,12 +516,13 @@ impl Kernel {
     fn give_up_children(&mut self, machine: Id, pid: Pid, parent: Pid) {
         let processes = &self.programs.processes;
         let mut ancestors =
-            std::iter::successors(Some(parent), |it| Some(processes.get(it)?.parent));
-        let adopts = |it: &Pid| processes.get(it).is_some_and(|it| it.resources.adopts_orphans);
+            std::iter::successors(Some(parent), |pid| Some(processes.get(pid)?.parent));
+        let adopts =
+            |pid: &Pid| processes.get(pid).is_some_and(|process| process.resources.adopts_orphans);
         let init = self.machines[machine.0].pids.init();
         let init = init.filter(|init| *init != pid && processes.contains_key(init));
         let heir = ancestors.find(adopts).or(init).unwrap_or(INIT);
-        let heir_thread = processes.get(&heir).and_then(|it| it.threads.first().copied());
+        let heir_thread = processes.get(&heir).and_then(|process| process.threads.first().copied());
         let children = processes.iter().filter(|(_, child)| child.parent == pid);
         for orphan in children.map(|(pid, _)| *pid).collect::<Vec<_>>() {
             let Some(process) = self.programs.processes.get_mut(&orphan) else { continue };
@@ -535,9 +539,10 @@ impl Kernel {
     /// has blocked that.
     fn report_end(&mut self, pid: Pid, status: i32) {
         let Some(&Process { parent, .. }) = self.programs.processes.get(&pid) else { return };
-        let action = self.programs.processes.get(&parent).map(|it| it.action(libc::SIGCHLD));
-        let action = action.filter(|it| it.handler != libc::SIG_IGN);
-        if action.is_none_or(|it| it.has(libc::SA_NOCLDWAIT)) {
+        let action =
+            self.programs.processes.get(&parent).map(|process| process.action(libc::SIGCHLD));
+        let action = action.filter(|action| action.handler != libc::SIG_IGN);
+        if action.is_none_or(|action| action.has(libc::SA_NOCLDWAIT)) {
             self.programs.processes.remove(&pid);
         }
         self.wake_all(Channel::Children(parent));
@@ -566,7 +571,7 @@ impl Kernel {
 
     /// Ends all processes of a machine.
     pub(crate) fn kill_programs(&mut self, machine: Id) {
-        let own = self.programs.processes.iter().filter(|(_, it)| it.machine == machine);
+        let own = self.programs.processes.iter().filter(|(_, process)| process.machine == machine);
         for pid in own.map(|(pid, _)| *pid).collect::<Vec<_>>() {
             self.release_process(pid);
             self.end_job(pid, libc::SIGKILL);

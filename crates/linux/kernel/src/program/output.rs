@@ -23,7 +23,8 @@ impl Kernel {
                 return;
             }
         }
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n').flat_map(|it| it.chunks(MAX_LINE))
+        for piece in
+            bytes.split_inclusive(|byte| *byte == b'\n').flat_map(|line| line.chunks(MAX_LINE))
         {
             let line = &mut self.programs.process(pid).line;
             line.extend_from_slice(piece);

@@ -47,8 +47,9 @@ impl Reports {
 
     /// Takes the oldest report in a file, from one machine or from any.
     pub(crate) fn take(&mut self, file: &str, from: Option<Id>) -> Option<Report> {
-        let is_it = |it: &Report| it.file == file && from.is_none_or(|from| from == it.machine);
-        Some(self.unread.remove(self.unread.iter().position(is_it)?))
+        let is_wanted =
+            |report: &Report| report.file == file && from.is_none_or(|from| from == report.machine);
+        Some(self.unread.remove(self.unread.iter().position(is_wanted)?))
     }
 }
 

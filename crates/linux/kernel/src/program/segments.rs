@@ -21,16 +21,17 @@ pub(crate) struct Segment {
 impl Kernel {
     /// Returns a machine's segment. Its id is its position among all that the machine has had.
     pub(crate) fn segment(&mut self, machine: Id, id: i32) -> Option<&mut Segment> {
-        let mut own = self.programs.segments.iter_mut().filter(|it| it.machine == machine);
+        let mut own =
+            self.programs.segments.iter_mut().filter(|segment| segment.machine == machine);
         let segment = own.nth(usize::try_from(id).ok()?)?;
         (!segment.is_removed || self.fs.maps.count(segment.inode) > 0).then_some(segment)
     }
 
     /// Returns the id and the length of a machine's segment with this key.
     pub(crate) fn find_segment(&self, machine: Id, key: i32) -> Option<(usize, usize)> {
-        let own = self.programs.segments.iter().filter(|it| it.machine == machine);
-        let mut live = own.enumerate().filter(|(_, it)| !it.is_removed);
-        live.find(|(_, it)| it.key == key).map(|(id, it)| (id, it.len))
+        let own = self.programs.segments.iter().filter(|segment| segment.machine == machine);
+        let mut live = own.enumerate().filter(|(_, segment)| !segment.is_removed);
+        live.find(|(_, segment)| segment.key == key).map(|(id, segment)| (id, segment.len))
     }
 
     /// Creates a segment, and returns its id.
@@ -47,13 +48,13 @@ impl Kernel {
         self.apply_write(machine, inode, Write::Length(len as u64))?;
         let segments = &mut self.programs.segments;
         segments.push(Segment { machine, key, len, mode, creator, inode, is_removed: false });
-        Ok(segments.iter().filter(|it| it.machine == machine).count() - 1)
+        Ok(segments.iter().filter(|segment| segment.machine == machine).count() - 1)
     }
 
     /// Removes a machine's segments and semaphores.
     pub(crate) fn remove_ipc_objects(&mut self, machine: Id) {
         self.programs.semaphores.sets.retain(|(owner, _), _| *owner != machine);
-        let own = self.programs.segments.iter_mut().filter(|it| it.machine == machine);
+        let own = self.programs.segments.iter_mut().filter(|segment| segment.machine == machine);
         own.for_each(|segment| segment.is_removed = true);
     }
 }

@@ -121,11 +121,13 @@ impl Kernel {
             let waits = |all| matches!(set.first_blocked(all), Ok(Some(_)));
             let ready = set.waiters.iter().filter(|(_, all)| !waits(all));
             // Those that only wait for zero go first, because they change nothing.
-            let next = ready.min_by_key(|(_, all)| all.iter().any(|it| it.change != 0)).cloned();
+            let next = ready
+                .min_by_key(|(_, all)| all.iter().any(|operation| operation.change != 0))
+                .cloned();
             let Some((thread, operations)) = next else { return };
             let pid = self.pid_of(thread);
             let result =
-                self.semaphore_set(machine, id).and_then(|it| it.apply(pid, &operations, now));
+                self.semaphore_set(machine, id).and_then(|set| set.apply(pid, &operations, now));
             self.programs.semaphores.results.insert(thread, result.map(drop));
             self.unblock(thread);
         }

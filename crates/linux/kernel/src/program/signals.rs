@@ -159,7 +159,7 @@ impl Kernel {
     /// Returns whether a signal must be queued. If it has no handler, and at least one of the
     /// threads in `takers` has not blocked it, this applies it at once and returns `false`.
     fn must_queue(&mut self, pid: Pid, takers: &[ThreadId], signal: i32) -> bool {
-        let is_blocked = takers.iter().all(|it| self.signals.mask(*it) & bit(signal) != 0);
+        let is_blocked = takers.iter().all(|thread| self.signals.mask(*thread) & bit(signal) != 0);
         if takers.is_empty() {
             return false;
         }
@@ -187,7 +187,8 @@ impl Kernel {
             return;
         }
         let accepts = |thread: ThreadId, signal| self.signals.mask(thread) & bit(signal) == 0;
-        let taker = |info: &Info| threads.iter().copied().find(|it| accepts(*it, info.signal));
+        let taker =
+            |info: &Info| threads.iter().copied().find(|thread| accepts(*thread, info.signal));
         let takers: Vec<ThreadId> = pending.iter().filter_map(taker).collect();
         takers.into_iter().for_each(|thread| _ = self.interrupt(thread));
         self.wake_all(Channel::Signals(pid));

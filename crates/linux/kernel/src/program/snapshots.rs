@@ -37,7 +37,8 @@ impl Kernel {
     /// Returns a description and the real threads of each live process, or `None` if two processes
     /// share their whole memory, as after `vfork`.
     pub(crate) fn real_threads(&self) -> Option<Vec<(String, Vec<Arc<child::Thread>>)>> {
-        let live = || self.programs.processes.values().filter(|it| !it.threads.is_empty());
+        let live =
+            || self.programs.processes.values().filter(|process| !process.threads.is_empty());
         let is_alone = |id| live().filter(|other| other.space.id == id).count() == 1;
         let real = |thread: &ThreadId| Some(self.programs.find(*thread)?.real.clone());
         let describe = |process: &Process| {
@@ -45,7 +46,7 @@ impl Kernel {
             let name = format!("{executable} on {}", self.machines[process.machine.0].name);
             Some((name, process.threads.iter().map(real).collect::<Option<_>>()?))
         };
-        live().map(|it| describe(it).filter(|_| is_alone(it.space.id))).collect()
+        live().map(|process| describe(process).filter(|_| is_alone(process.space.id))).collect()
     }
 
     /// Pauses a gated machine if a call may reach another machine. Returns whether it has.

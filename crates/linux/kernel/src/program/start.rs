@@ -49,7 +49,7 @@ impl Program {
             };
         }
         let arguments = std::iter::once(command.get_program()).chain(command.get_args());
-        let directory = command.get_current_dir().map_or(home.to_owned(), |it| home.join(it));
+        let directory = command.get_current_dir().map_or(home.to_owned(), |path| home.join(path));
         let arguments = arguments.map(OsStr::to_owned).collect();
         Self {
             arguments,
@@ -139,11 +139,14 @@ impl Kernel {
         let is_shell = |path: &[u8]| {
             matches!(path.rsplit(|byte| *byte == b'/').next(), Some(b"sh" | b"bash" | b"dash"))
         };
-        let is_wrapper = |it: &Process| {
-            matches!(&it.image.arguments[..], [shell, flag, _] if is_shell(shell) && flag == b"-c")
-                && it.action(libc::SIGTERM).handler == libc::SIG_DFL
+        let is_wrapper = |process: &Process| {
+            let arguments = &process.image.arguments[..];
+            matches!(arguments, [shell, flag, _] if is_shell(shell) && flag == b"-c")
+                && process.action(libc::SIGTERM).handler == libc::SIG_DFL
         };
-        let children = processes.iter().filter(|(_, it)| it.parent == pid && it.status.is_none());
+        let children = processes
+            .iter()
+            .filter(|(_, process)| process.parent == pid && process.status.is_none());
         let children = children.filter(|_| processes.get(&pid).is_some_and(is_wrapper));
         let commands: Vec<Pid> = children.flat_map(|(child, _)| self.commands(*child)).collect();
         if commands.is_empty() { vec![pid] } else { commands }
@@ -187,7 +190,10 @@ impl Kernel {
         let mut streams = streams.collect::<SysResult<Vec<_>>>()?;
         let pid = init.map_or_else(|| self.next_id(here), Ok)?;
         self.descriptors.current = Some(pid);
-        program.credentials.iter().for_each(|it| self.set_credentials(pid, it.clone()));
+        program
+            .credentials
+            .iter()
+            .for_each(|credentials| self.set_credentials(pid, credentials.clone()));
         let directory = self.portable(program.directory.as_os_str());
         let start = self.origin(here, &directory)?;
         let directory = self.find(here, start, &directory, true);
@@ -197,8 +203,8 @@ impl Kernel {
 
         let variable = |(name, value): (&OsString, &OsString)| [&**name, value].join("=".as_ref());
         let variables: Vec<_> = program.environment.iter().map(variable).collect();
-        let environment = variables.iter().map(|it| self.portable(it)).collect();
-        let arguments = program.arguments.iter().map(|it| self.portable(it)).collect();
+        let environment = variables.iter().map(|variable| self.portable(variable)).collect();
+        let arguments = program.arguments.iter().map(|argument| self.portable(argument)).collect();
         let path = self.search(here, program)?;
         let image = Image { arguments, environment, ..Image::default() };
         let Launched { real, registers, space, image, name } = match self.launch(here, &path, image)
@@ -216,7 +222,7 @@ impl Kernel {
         self.programs.processes.insert(pid, Process { is_init, is_loading: true, ..process });
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
         let keeps_stdin_open =
-            init.and(self.container()).is_some_and(|it| it.spec.keeps_stdin_open);
+            init.and(self.container()).is_some_and(|container| container.spec.keeps_stdin_open);
         if keeps_stdin_open && streams.is_empty() {
             streams.push(self.open_idle_pipe(here));
         }

@@ -14,8 +14,10 @@ const CONTINUED: i32 = 0xffff;
 impl Kernel {
     /// Returns the live processes of a group.
     pub(crate) fn group(&self, machine: Id, group: Pid) -> Vec<Pid> {
-        let is_member = |it: &Process| (it.machine, it.group, it.status) == (machine, group, None);
-        let members = self.programs.processes.iter().filter(|(_, it)| is_member(it));
+        let is_member = |process: &Process| {
+            (process.machine, process.group, process.status) == (machine, group, None)
+        };
+        let members = self.programs.processes.iter().filter(|(_, process)| is_member(process));
         members.map(|(pid, _)| *pid).collect()
     }
 
@@ -24,7 +26,7 @@ impl Kernel {
     pub(super) fn anchors_group(&self, pid: Pid) -> bool {
         let Process { parent, group, session, .. } = self.programs.processes[&pid];
         let parent = self.programs.processes.get(&parent);
-        parent.is_some_and(|it| it.group != group && it.session == session)
+        parent.is_some_and(|parent| parent.group != group && parent.session == session)
     }
 
     fn is_orphaned(&self, machine: Id, group: Pid) -> bool {
@@ -78,8 +80,10 @@ impl Kernel {
             }
         }
         self.wake_all(Channel::Children(parent));
-        let action = self.programs.processes.get(&parent).map(|it| it.action(SIGCHLD));
-        if action.is_some_and(|it| it.handler != libc::SIG_IGN && !it.has(libc::SA_NOCLDSTOP)) {
+        let action = self.programs.processes.get(&parent).map(|process| process.action(SIGCHLD));
+        if action.is_some_and(|action| {
+            action.handler != libc::SIG_IGN && !action.has(libc::SA_NOCLDSTOP)
+        }) {
             self.signal_process(parent, self.child_changed(pid, status));
         }
     }

@@ -44,7 +44,7 @@ pub(super) fn prlimit(
 fn set_limit(call: &mut Call<'_>, pid: Pid, resource: u32, new: Limit) -> SysResult<()> {
     let is_program = call.kernel.current().is_some();
     if new.soft < Resources::default().limit(resource) {
-        match ONLY_FOR_PROGRAMS.iter().find(|(it, _)| *it == resource) {
+        match ONLY_FOR_PROGRAMS.iter().find(|(listed, _)| *listed == resource) {
             Some((_, name)) if !is_program => {
                 return unsupported(format!("setrlimit({name}) outside `machine.run`"));
             }

@@ -57,7 +57,7 @@ impl Call<'_> {
     /// Returns the process on the caller's machine that has this id, or a thread with this id.
     fn process_of(&self, id: Pid) -> SysResult<Pid> {
         let process = self.kernel.programs.processes.get(&id);
-        if id == self.pid() || process.is_some_and(|it| it.machine == self.here) {
+        if id == self.pid() || process.is_some_and(|process| process.machine == self.here) {
             return Ok(id);
         }
         let thread = self.kernel.find_thread(self.here, id);

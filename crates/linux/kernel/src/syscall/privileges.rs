@@ -31,7 +31,9 @@ pub(super) fn unshare(call: &mut Call<'_>, flags: i32) -> SysResult {
     match flags {
         _ if flags & (NAMESPACES | libc::CLONE_NEWTIME) != 0 => fail(EPERM),
         0 => Ok(0),
-        _ if flags & !SHARED_BY_THREADS == 0 && process.is_some_and(|it| it.threads.len() == 1) => {
+        _ if flags & !SHARED_BY_THREADS == 0
+            && process.is_some_and(|process| process.threads.len() == 1) =>
+        {
             Ok(0)
         }
         _ => unsupported("unshare of what a thread shares with others"),

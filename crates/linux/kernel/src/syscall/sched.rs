@@ -108,7 +108,8 @@ fn check_target(kind: i32, name: &str) -> SysResult<()> {
 /// a user, that is the highest priority among their threads.
 pub(super) fn getpriority(call: &mut Call<'_>, kind: i32, id: Pid) -> SysResult {
     let threads = &call.kernel.scheduler.threads;
-    let all_default = call.kernel.threads_on(call.here).all(|it| threads[it].attributes.nice == 0);
+    let all_default =
+        call.kernel.threads_on(call.here).all(|thread| threads[thread].attributes.nice == 0);
     if !(matches!(kind, 1 | 2) && id == 0 && all_default) {
         check_target(kind, "getpriority")?;
     }

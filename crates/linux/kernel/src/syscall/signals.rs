@@ -95,7 +95,7 @@ pub(super) fn dispatch_for_closure(
     number: i64,
     registers: [usize; 6],
 ) -> SysResult {
-    let pending = call.kernel.signals.pending.iter().filter(|it| it.0 == call.thread);
+    let pending = call.kernel.signals.pending.iter().filter(|entry| entry.0 == call.thread);
     let pending = pending.fold(0, |set, (_, signal, _)| set | bit(*signal));
     if pending != 0
         && let Some(mask) = interrupts::temporary_mask(call.memory, number, registers)?
@@ -128,7 +128,8 @@ fn send(call: &mut Call<'_>, signal: i32, code: i32) -> SysResult {
         (libc::SIG_DFL, _) if blocked => unsupported("a blocked signal without a handler"),
         (libc::SIG_DFL, _) => process::exit(call, 128 + signal),
         _ => {
-            let merges = signals.pending.iter().any(|it| (it.0, it.1) == (call.thread, signal));
+            let merges =
+                signals.pending.iter().any(|entry| (entry.0, entry.1) == (call.thread, signal));
             if signal >= FIRST_REAL_TIME || !merges {
                 signals.pending.push((call.thread, signal, code));
             }

@@ -185,7 +185,7 @@ pub(super) fn find_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
         (_, 0) => Some(Clock::ProcessCpu(call.pid())),
         (_, tid) if id & PER_THREAD != 0 => {
             let thread = call.kernel.find_thread(call.here, call.pids().global(tid));
-            thread.filter(|it| call.kernel.pid_of(*it) == call.pid()).map(Clock::ThreadCpu)
+            thread.filter(|thread| call.kernel.pid_of(*thread) == call.pid()).map(Clock::ThreadCpu)
         }
         (_, id) => {
             let pid = call.pids().global(id);

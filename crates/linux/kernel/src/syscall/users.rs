@@ -35,7 +35,13 @@ fn update(call: &mut Call<'_>, change: impl FnOnce(&mut Credentials)) -> SysResu
 
 fn set_ids(call: &mut Call<'_>, is_user: bool, new: Ids) -> SysResult {
     let keeps_capabilities = call.resources().keeps_capabilities;
-    update(call, |it| if is_user { it.set_user(new, keeps_capabilities) } else { it.group = new })
+    update(call, |credentials| {
+        if is_user {
+            credentials.set_user(new, keeps_capabilities)
+        } else {
+            credentials.group = new
+        }
+    })
 }
 
 pub(super) fn get_real<const IS_USER: bool>(call: &mut Call<'_>) -> SysResult {

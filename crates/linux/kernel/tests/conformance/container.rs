@@ -61,8 +61,9 @@ fn add(path: &Path, nodes: &mut Vec<ImageNode>, inodes: &mut BTreeMap<u64, usize
     if let Ok(target) = fs::read_link(path) {
         nodes[index].entry = ImageEntry::Symlink(target.into_os_string().into_vec());
     } else if let Ok(entries) = fs::read_dir(path) {
-        let children =
-            entries.flatten().map(|it| (it.file_name().into_vec(), add(&it.path(), nodes, inodes)));
+        let children = entries
+            .flatten()
+            .map(|entry| (entry.file_name().into_vec(), add(&entry.path(), nodes, inodes)));
         nodes[index].entry = ImageEntry::Directory(children.collect());
     }
     index

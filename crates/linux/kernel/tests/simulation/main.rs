@@ -361,7 +361,7 @@ fn a_closure_is_held_to_its_limits_until_it_restarts() {
         let open =
             || (0..64).map_while(|_| std::fs::File::open("/dev/null").ok()).collect::<Vec<_>>();
         let limited = run_on(machine, move || {
-            let limit = |it| Rlimit { current: Some(it), maximum: Some(it) };
+            let limit = |value| Rlimit { current: Some(value), maximum: Some(value) };
             setrlimit(Resource::Nofile, limit(32))
                 .and(setrlimit(Resource::Fsize, limit(3)))
                 .unwrap();

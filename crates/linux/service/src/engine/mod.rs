@@ -264,7 +264,8 @@ impl Ran {
 
     fn into_traced(self) -> Traced {
         let Self { outcome, record, payloads, insight, drift, exchanges, horizon, .. } = self;
-        let meanings = payloads.iter().filter_map(|(index, it)| Some((*index, it.meaning()?)));
+        let meanings =
+            payloads.iter().filter_map(|(index, payload)| Some((*index, payload.meaning()?)));
         let (meanings, witnesses) = (meanings.collect(), BTreeMap::new());
         let data = Rc::new(RunData { payloads, insight });
         Traced {
@@ -344,7 +345,7 @@ impl Engine for Processes {
     }
 
     fn count(&self, case: Counted<'_>, evidence: Option<Box<dyn Any>>) {
-        let evidence = evidence.and_then(|it| it.downcast::<Evidence>().ok());
+        let evidence = evidence.and_then(|evidence| evidence.downcast::<Evidence>().ok());
         self.ledger.add(case, *evidence.unwrap_or_default());
     }
 
@@ -367,7 +368,7 @@ impl Engine for Processes {
 
     fn passed_neighbors(&self, key: &str) -> usize {
         self.neighbors_file(key)
-            .and_then(|it| std::fs::read_to_string(it).ok()?.parse().ok())
+            .and_then(|path| std::fs::read_to_string(path).ok()?.parse().ok())
             .unwrap_or(0)
     }
 
@@ -440,8 +441,11 @@ impl Engine for Processes {
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
         let mut inputs = execution::disk_hashes();
         inputs.extend(self.source.clone());
-        let variables =
-            self.options.variables.iter().map(|(it, value)| (format!("the variable {it}"), value));
+        let variables = self
+            .options
+            .variables
+            .iter()
+            .map(|(name, value)| (format!("the variable {name}"), value));
         let hashed = self.options.hashed.iter().map(|(name, value)| ((*name).to_owned(), value));
         for (name, value) in variables.chain(hashed) {
             // With 16 bits, a change is noticed but a secret cannot be guessed.

@@ -184,7 +184,10 @@ fn note_faults(case: &ServiceCase, Ran { outcome, evidence, struck, log, .. }: &
         .collect();
     // The quoted output of a program belongs to the first line.
     let is_quote = |(at, _): &(usize, &str)| message[*at..].starts_with("\n   ");
-    let at = message.match_indices('\n').find(|it| !is_quote(it)).map_or(message.len(), |it| it.0);
+    let at = message
+        .match_indices('\n')
+        .find(|newline| !is_quote(newline))
+        .map_or(message.len(), |newline| newline.0);
     message.insert_str(at, &lines);
 }
 
@@ -286,7 +289,9 @@ impl Processes {
     /// Returns a recent failing run of this case with this detail, or else calls `run`.
     pub(super) fn recorded(&self, case: &str, detail: Detail, run: impl FnOnce() -> Ran) -> Ran {
         let key = (hash(case), detail);
-        if let Some((.., ran)) = self.memory().records.iter().find(|it| (it.0, it.1) == key) {
+        if let Some((.., ran)) =
+            self.memory().records.iter().find(|record| (record.0, record.1) == key)
+        {
             return ran.clone();
         }
         let (ran, mut memory) = (run(), self.memory());
@@ -311,7 +316,7 @@ impl Processes {
     pub(super) fn with_start(&self, case: &str) -> Option<ServiceCase> {
         toml::from_str(Some(case).filter(|_| self.allows_snapshots())?)
             .ok()
-            .filter(|it| starts::of(it).is_some())
+            .filter(|case| starts::of(case).is_some())
     }
 
     /// Implements `Engine::blame_snapshots`.

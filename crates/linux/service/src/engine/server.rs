@@ -49,9 +49,10 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
             };
             let declared = execution::declare(&name, body, options, deadline, strace.as_deref());
             let ((names, disks), images) = (execution::export_disks(), execution::export_images());
-            return server
-                .host
-                .send(&declared.map(|it| Prepared { names, images, run: it.first_run }), &disks);
+            return server.host.send(
+                &declared.map(|declared| Prepared { names, images, run: declared.first_run }),
+                &disks,
+            );
         }
     }
     // The host waits for this. Otherwise this process could buffer a request meant for a child.

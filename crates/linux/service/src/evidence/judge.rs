@@ -271,7 +271,7 @@ impl<'a> Judge<'a> {
         }
         let previous = self.startup_assertions.get_mut(&key);
         let is_restart =
-            previous.is_some_and(|it| std::mem::replace(it, incarnation) != incarnation);
+            previous.is_some_and(|last| std::mem::replace(last, incarnation) != incarnation);
         // A restart has something to recover only if a machine has served a client.
         let needs_clients = is_restart || self.parts().clients && self.have_clients_sent();
         if !needs_clients || self.known_to_clients().is_some() {
@@ -293,7 +293,8 @@ impl<'a> Judge<'a> {
             self.evidence.facts.insert(Fact::Unchecked(self.why_unchecked().to_owned()));
         }
         // The clients' counts come last, so that no other command's successes stand for theirs.
-        let operations = self.operations.iter().map(|((kind, _), it)| ((*kind).to_owned(), *it));
+        let operations =
+            self.operations.iter().map(|((kind, _), counts)| ((*kind).to_owned(), *counts));
         let faults = self.faults.iter().map(|(hit, at)| (hit.clone(), self.checks_after(hit, *at)));
         Evidence {
             operations: operations.collect(),

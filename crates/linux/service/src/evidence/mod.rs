@@ -70,9 +70,9 @@ impl Evidence {
             Fact::Unchecked(why) if self.checks.is_empty() => Some(why),
             _ => None,
         })?;
-        let is_unclear = |it: &Fact| matches!(it, Fact::UnclearFailure(_));
+        let is_unclear = |fact: &Fact| matches!(fact, Fact::UnclearFailure(_));
         let Self { checks, operations, .. } = control();
-        let succeeds = !operations.is_empty() && operations.values().all(|it| it.1 > 0);
+        let succeeds = !operations.is_empty() && operations.values().all(|counts| counts.1 > 0);
         (checks.is_empty() && !succeeds || self.facts.iter().any(is_unclear))
             .then(|| format!("the case checked nothing: {why}"))
     }
@@ -285,7 +285,7 @@ impl Fact {
     /// counts and line numbers that end a checker's notes.
     fn is_like(&self, other: &Self) -> bool {
         let subject =
-            |text| str::split(text, ' ').take_while(|it| !it.starts_with(char::is_numeric));
+            |text| str::split(text, ' ').take_while(|word| !word.starts_with(char::is_numeric));
         match (self, other) {
             (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
                 subject(a).eq(subject(b))
@@ -440,17 +440,17 @@ impl Totals {
         self.facts.contains_key(fact)
     }
 
-    /// Returns the number of cases with a check that `is_it` selects.
-    pub(crate) fn checked_by(&self, is_it: impl Fn(&Check) -> bool) -> u64 {
+    /// Returns the number of cases with a check that `selects` accepts.
+    pub(crate) fn checked_by(&self, selects: impl Fn(&Check) -> bool) -> u64 {
         let all = self.checks.get(&None).into_iter().flatten();
-        all.filter(|(checks, _)| checks.iter().any(&is_it)).map(|(_, count)| count.cases).sum()
+        all.filter(|(checks, _)| checks.iter().any(&selects)).map(|(_, count)| count.cases).sum()
     }
 
     /// Returns the cases that checked nothing after a fault, if there are any, and the number of
     /// all cases with that fault.
     pub(crate) fn unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
         // A command that judges its results by assertions exits with 0 if it has no result.
-        let asserts = |role| self.checked_by(|it| *it == Check::Assertion(Some(role))) > 0;
+        let asserts = |role| self.checked_by(|check| *check == Check::Assertion(Some(role))) > 0;
         let counts = |check: &Check| !matches!(*check, Check::Exit(role) if asserts(role));
         let all = self.checks.get(hit)?;
         let unchecked = all.iter().filter(|(checks, _)| !checks.iter().any(counts));

@@ -153,12 +153,12 @@ impl Campaign<'_> {
     /// Names the groups of a system that no case has stopped, although a listed kind could have.
     pub(crate) fn undelivered(&self) -> Option<String> {
         let stopped: Vec<_> =
-            self.totals.checks.keys().flatten().flat_map(|it| &it.group).collect();
+            self.totals.checks.keys().flatten().flat_map(|fault| &fault.group).collect();
         let kinds = STOPPING.without(Faults::NONE.with(ServiceKind::Upgrade));
         let groups = self
             .reach
             .iter()
-            .filter(|it| !it.1.only(kinds).is_empty() && !stopped.contains(&&it.0));
+            .filter(|entry| !entry.1.only(kinds).is_empty() && !stopped.contains(&&entry.0));
         let names: Vec<_> = groups.map(|(name, _)| name.as_str()).collect();
         (self.options.client_kind.is_program()
             && self.report.cases > self.report.unknown + 1
@@ -194,10 +194,10 @@ impl Campaign<'_> {
     /// Returns a reason if only the assertions of `final` have checked anything, beside a checker.
     fn idle_checker(&self) -> Option<Reason> {
         let (fact, count) =
-            self.totals.facts.iter().find(|it| matches!(it.0, Fact::Unchecked(_)))?;
+            self.totals.facts.iter().find(|entry| matches!(entry.0, Fact::Unchecked(_)))?;
         let has_history =
             matches!(self.options.client_kind, ClientKind::Programs { has_history: true, .. });
-        let is_idle = has_history && self.totals.checked_by(|it| *it == Check::History) == 0;
+        let is_idle = has_history && self.totals.checked_by(|check| *check == Check::History) == 0;
         let Fact::Unchecked(why) = fact else { return None };
         let text = format!("the checker judged no result in any case: {why}");
         self.unless_intended("history", count.seed, text)
@@ -271,7 +271,7 @@ impl Campaign<'_> {
     /// all cases checked nothing.
     fn unchecked_faults(&self) -> Vec<Reason> {
         let is_allowed =
-            |kind| self.options.allow_unchecked.iter().any(|it| it.parse() == Ok(kind));
+            |kind| self.options.allow_unchecked.iter().any(|allowed| allowed.parse() == Ok(kind));
         let advice = match self.options.client_kind.is_system() {
             true => "Read the state in `final`, and check that machines and clients recover",
             false => {
@@ -335,7 +335,8 @@ impl Campaign<'_> {
     /// Returns a reason if disk faults could not hit any of the service's files.
     fn unused_disks(&self) -> Option<String> {
         let warning = stray_warning(self.totals.facts.keys(), self.options.client_kind, true)?;
-        let has_faults = DISK_FAULTS.iter().any(|it| self.report.faults.contains_key(it.name()));
+        let has_faults =
+            DISK_FAULTS.iter().any(|kind| self.report.faults.contains_key(kind.name()));
         (has_faults && !self.totals.has(&Fact::DiskWrite)).then(|| {
             format!(
                 "disk faults hit nothing, because nodes wrote only {warning}; keep the service's \
@@ -396,7 +397,7 @@ impl Campaign<'_> {
         let is_wanted =
             |kind: &&ServiceKind| kinds.includes(**kind) || totals.has(&Fact::Drawn(**kind));
         let wanted: Vec<_> =
-            ServiceKind::ALL.iter().filter(is_wanted).map(|it| it.name()).collect();
+            ServiceKind::ALL.iter().filter(is_wanted).map(|kind| kind.name()).collect();
         let has_effect = totals.has(&Fact::Effect) || ServiceKind::ALL.iter().any(has_hit);
         let (upgrade, available) = (ServiceKind::Upgrade, options.available_during);
         let is_long = report.cases >= RARE_KIND_CASES;

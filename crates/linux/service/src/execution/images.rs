@@ -129,7 +129,7 @@ mod cache {
     pub(super) fn read(name: &ImageName, id: Option<&str>) -> Result<Image, String> {
         let cache = Cache::user().map_err(|error| error.to_string())?;
         let recorded =
-            id.map(str::to_owned).map_or_else(|| pinned(&name.label), |it| Ok(Some(it)))?;
+            id.map(str::to_owned).map_or_else(|| pinned(&name.label), |id| Ok(Some(id)))?;
         let found = find(&cache, &name.source, recorded.as_deref());
         let image = found.map_err(|error| error.to_string())?.ok_or_else(|| {
             let (source, cache) = (&name.source, cache.path().display());

@@ -250,7 +250,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let (shared, outcome, evidence, calls, inputs, lookups, effects) = match ran {
         Ok(ran) => ran,
         Err(halt) => {
-            let scheduled = SharedRun::current().and_then(|it| finish(&mut *it.try_state()?));
+            let scheduled = SharedRun::current().and_then(|run| finish(&mut *run.try_state()?));
             let setting =
                 if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
             let why = halt.to_string().replace("deadline_s", setting);
@@ -296,7 +296,8 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
             state.annotate(&mut events, &outcome.verdict, &lookups);
         }
     }
-    let payloads = (0..).zip(&mut events).filter_map(|(index, it)| Some((index, it.data.take()?)));
+    let payloads =
+        (0..).zip(&mut events).filter_map(|(index, event)| Some((index, event.data.take()?)));
     let payloads = payloads.collect();
     // An abandoned run must leave the directory to its repeat.
     let exported = if state.binding.needs_late_clients { None } else { state.export_disk() };

@@ -367,7 +367,8 @@ impl Secrets {
     }
 
     fn mask_keys<T>(&self, map: &mut BTreeMap<String, T>) {
-        *map = std::mem::take(map).into_iter().map(|(key, it)| (self.masked(key), it)).collect();
+        *map =
+            std::mem::take(map).into_iter().map(|(key, value)| (self.masked(key), value)).collect();
     }
 
     pub(in crate::execution) fn mask_run(

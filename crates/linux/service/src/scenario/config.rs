@@ -236,7 +236,8 @@ impl Choices {
     /// A site is enabled on all machines or on none. The result does not depend on any other site
     /// or call, so it stays the same when the shrinker removes those.
     pub(crate) fn fires(&self, seed: u64, site: &str, nth: u32) -> bool {
-        let listed = |it: &Firing| it.site == site && it.nth.is_none_or(|it| it == nth);
+        let listed =
+            |firing: &Firing| firing.site == site && firing.nth.is_none_or(|listed| listed == nth);
         self.buggify.iter().any(listed)
             || self.buggify_seed.is_some_and(|own| {
                 let key = site.bytes().fold(seed ^ KEY, |key, byte| mix(key, byte.into()));
@@ -269,7 +270,7 @@ pub(super) fn draw_disks(case: &mut ServiceCase, service: &Service) {
     let options = &service.options;
     for Config { name, choices, .. } in &mut case.nodes {
         let has_errors =
-            options.io_errors && service.group(name).is_some_and(|it| it.has_io_errors);
+            options.io_errors && service.group(name).is_some_and(|group| group.has_io_errors);
         (choices.disk, choices.evict) = (Some(options.disk_model()), evict);
         choices.loss_seed = (rng.below(4) > 0).then(|| rng.below(1 << 16) as u32);
         for _ in 0..if has_errors { rng.below(4) } else { 0 } {

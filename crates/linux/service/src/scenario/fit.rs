@@ -23,14 +23,18 @@ impl Service {
         let mut sources: Vec<Option<usize>> = vec![None; names.len()];
         let mut unused: Vec<usize> = (0..old.len()).collect();
         for (source, name) in sources.iter_mut().zip(&names) {
-            *source =
-                unused.iter().position(|it| old[*it].name == *name).map(|it| unused.remove(it));
+            *source = unused
+                .iter()
+                .position(|index| old[*index].name == *name)
+                .map(|position| unused.remove(position));
         }
         let has_lost = !unused.is_empty();
         if !has_lost && names.len() == old.len() {
             return None;
         }
-        if skip > 0 && (!has_lost || skip >= sources.iter().filter(|it| it.is_none()).count()) {
+        if skip > 0
+            && (!has_lost || skip >= sources.iter().filter(|source| source.is_none()).count())
+        {
             return None;
         }
         for source in sources.iter_mut().filter(|source| source.is_none()).skip(skip) {

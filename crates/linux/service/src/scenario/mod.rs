@@ -159,10 +159,12 @@ pub(crate) struct FirstRun {
 impl Service {
     /// Gives a new case the settings that all cases of the test have.
     fn set_rules(&self, nodes: &mut [Config]) {
-        Settings::update(nodes, |it| {
-            (it.revision, it.exact_calls, it.date) = (Settings::REVISION, true, self.date);
-            it.name_server = self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
-            it.pins_versions = self.faults.includes(ServiceKind::Upgrade);
+        Settings::update(nodes, |settings| {
+            (settings.revision, settings.exact_calls, settings.date) =
+                (Settings::REVISION, true, self.date);
+            settings.name_server =
+                self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
+            settings.pins_versions = self.faults.includes(ServiceKind::Upgrade);
         });
     }
 
@@ -251,7 +253,9 @@ impl Scenario for Service {
 
     fn vary_case(&self, case: &mut ServiceCase) {
         self.set_rules(&mut case.nodes);
-        Settings::update(&mut case.nodes, |it| it.eager = starts::is_eager(case.seed, self));
+        Settings::update(&mut case.nodes, |settings| {
+            settings.eager = starts::is_eager(case.seed, self)
+        });
         let kinds = faults::choose(case, self);
         spared::retarget(case, self);
         if self.shares_starts() && !kinds.contains(&ServiceKind::EarlyCrash) {
@@ -287,7 +291,8 @@ impl Scenario for Service {
 
     fn own_faults(&self, nodes: &[Config]) -> Vec<(u32, String)> {
         let all = faults::all(nodes).into_iter();
-        all.map(|(node, it)| (it.id, it.effect.describe(&self.role(nodes, node)))).collect()
+        all.map(|(node, fault)| (fault.id, fault.effect.describe(&self.role(nodes, node))))
+            .collect()
     }
 
     fn remove_own_fault(&self, nodes: &mut [Config], id: u32) {
@@ -362,7 +367,7 @@ impl Scenario for Service {
     }
 
     fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
-        let steps = Some(self.other_steps(case)).filter(|it| !it.is_empty());
+        let steps = Some(self.other_steps(case)).filter(|steps| !steps.is_empty());
         steps.unwrap_or_else(|| anchors::neighbors(case, &anchors::Timeline::new(case, run), self))
     }
 

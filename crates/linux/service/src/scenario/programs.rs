@@ -51,7 +51,9 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 && !must_pace {
         let variant = rng.below(3);
         if variant == 0 || variant == 1 && has_final {
-            late.extend(case.faults.iter().filter(|it| is_timed(it)).map(|it| it.kind.clone()));
+            late.extend(
+                case.faults.iter().filter(|fault| is_timed(fault)).map(|fault| fault.kind.clone()),
+            );
         }
         // Without a final command, only the results of the clients can follow a fault.
         case.faults.retain(|fault| !(variant == 1 && has_final && is_timed(fault)));
@@ -83,14 +85,14 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
 
 /// Sets the times of the recovery phase.
 pub(super) fn set_recovery(nodes: &mut [Config], service: &Service) {
-    let times =
-        [LIMIT, WELL.min(service.idle_limit / WATCH_DIVISOR)].map(|it| Some(it.as_secs() as u32));
-    Settings::update(nodes, |it| [it.extra_wait_s, it.watch_s] = times);
+    let times = [LIMIT, WELL.min(service.idle_limit / WATCH_DIVISOR)]
+        .map(|time| Some(time.as_secs() as u32));
+    Settings::update(nodes, |settings| [settings.extra_wait_s, settings.watch_s] = times);
 }
 
 /// Gives each call a request. In half of the cases, they start up to `spread` apart.
 fn choose_requests(case: &mut ServiceCase, requests: &Requests, spread: Duration, rng: &mut Rng) {
-    Settings::update(&mut case.nodes, |it| it.unpaced = false);
+    Settings::update(&mut case.nodes, |settings| settings.unpaced = false);
     let (spread, mut delay) = (spread * rng.below(2) as u32, Duration::ZERO);
     for call in &mut case.calls {
         let request = &requests.list[rng.below(requests.list.len() as u64) as usize];
@@ -113,7 +115,7 @@ fn add_late_faults(case: &mut ServiceCase, kinds: Vec<Kind>, service: &Service, 
         let at = from + moment(rng, reach);
         let end = at + length(&mut kind).map_or(Duration::from_millis(1), |lasts| *lasts);
         case.heal_at = case.heal_at.max(end.min(from + period));
-        let id = case.faults.iter().map(|it| it.id + 1).max().unwrap_or(0);
+        let id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
         case.faults.push(Fault { id, place: Place::At(at), kind });
     }
     case.end_at += case.heal_at - old_heal;
@@ -144,7 +146,7 @@ fn add_long_outage(case: &mut ServiceCase, faults: &[Fault], limit: Duration, rn
     let longest = MAX_OUTAGE.min(limit / 3);
     let (lead, lasts) = (moment(rng, longest / 4), longest - moment(rng, longest / 2));
     length(&mut kind).into_iter().for_each(|length| *length = lasts);
-    let id = case.faults.iter().map(|it| it.id + 1).max().unwrap_or(0);
+    let id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
     case.faults.push(Fault { id, place: Place::At(case.heal_at + lead), kind });
     timing::delay_heal(case, lead + lasts);
 }
@@ -185,7 +187,7 @@ fn deal_calls(case: &mut ServiceCase, operations: u16, rng: &mut Rng) {
 
 /// Moves the calls and the faults into the time that the clients take without faults.
 fn unpace(case: &mut ServiceCase, from: Duration, took: Duration, rng: &mut Rng) {
-    Settings::update(&mut case.nodes, |it| it.unpaced = true);
+    Settings::update(&mut case.nodes, |settings| settings.unpaced = true);
     // That time was measured on the default network.
     let Network { fastest, slowest, .. } = Network::default();
     (case.network.fastest, case.network.slowest) = (fastest, slowest);
@@ -193,7 +195,7 @@ fn unpace(case: &mut ServiceCase, from: Duration, took: Duration, rng: &mut Rng)
     for call in &mut case.calls {
         call.at = from + took * (call.id - call.id % clients) / count;
     }
-    for fault in case.faults.iter_mut().filter(|it| is_timed(it)) {
+    for fault in case.faults.iter_mut().filter(|fault| is_timed(fault)) {
         fault.place = Place::At(from + moment(rng, took));
         // A client that does not retry would otherwise end before most faults do.
         if let Some(lasts) = length(&mut fault.kind).filter(|_| rng.below(2) == 0) {

@@ -67,7 +67,8 @@ impl Group {
 /// Returns whether a fault hits only machines that allow it. `allows` is `None` for a client.
 pub(super) fn admits(fault: &Kind, allows: impl Fn(NodeId) -> Option<bool>) -> bool {
     let mut copy = fault.clone();
-    let answers: Vec<bool> = copy.nodes_mut().into_iter().filter_map(|it| allows(*it)).collect();
+    let answers: Vec<bool> =
+        copy.nodes_mut().into_iter().filter_map(|node| allows(*node)).collect();
     match fault {
         // A link belongs to both of its ends.
         Kind::SlowLink { .. } => answers.is_empty() || answers.contains(&true),

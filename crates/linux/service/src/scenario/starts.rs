@@ -75,7 +75,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     case.faults.sort_by_key(|fault| timing::start(fault).unwrap_or(Duration::MAX));
     // Each start would need serial runs of its own.
     let usual =
-        usual(service).and_then(|it| it.seed).filter(|_| service.options.requests.is_some());
+        usual(service).and_then(|start| start.seed).filter(|_| service.options.requests.is_some());
     set(&mut case.nodes, usual.or(Some(explorer::batch_of(case.seed))), service);
 }
 
@@ -100,7 +100,7 @@ fn with_seed(seed: Option<u64>, service: &Service) -> Option<Start> {
 /// or the case's wall clocks would then jump although the test forbids that.
 pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> {
     let may_be_wrong =
-        [FaultKind::WallOffset, FaultKind::WallDrift].map(|it| service.faults.has(it));
+        [FaultKind::WallOffset, FaultKind::WallDrift].map(|kind| service.faults.has(kind));
     if Settings::of(nodes).start.is_some()
         || super::faults::has_early_crash(nodes)
         || may_be_wrong.contains(&true) && !may_jump(nodes, service)
@@ -113,7 +113,9 @@ pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> 
 }
 
 fn set(nodes: &mut [Config], seed: Option<u64>, service: &Service) {
-    Settings::update(nodes, |it| (it.start, it.exact_calls) = (with_seed(seed, service), true));
+    Settings::update(nodes, |settings| {
+        (settings.start, settings.exact_calls) = (with_seed(seed, service), true)
+    });
 }
 
 /// Returns whether all wall clocks may jump. After a shared start, that is how they become wrong.
@@ -163,10 +165,12 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
     }
     let call_time = |id| one.calls.iter().find(|call| call.id == id).map(|call| call.at);
     let fault_time = |fault: &Fault| match fault.place {
-        Place::At(at) => match anchors::find(one, Origin::Fault(fault.id)).map(|it| it.since) {
-            Some(Origin::Call(id)) => call_time(id),
-            _ => Some(at),
-        },
+        Place::At(at) => {
+            match anchors::find(one, Origin::Fault(fault.id)).map(|anchor| anchor.since) {
+                Some(Origin::Call(id)) => call_time(id),
+                _ => Some(at),
+            }
+        }
         Place::Call(id) | Place::Effect { origin: Some(Origin::Call(id)), .. } => call_time(id),
         Place::Message(world::Address { origin: Origin::Call(id), .. }) => call_time(id),
         Place::Effect { .. } | Place::Message(_) => None,
@@ -178,7 +182,7 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
             other.faults.get(*index) == Some(*fault)
                 && (same_losses || fault.kind.kind() != FaultKind::PowerLoss)
         };
-        let faults = case.faults.iter().enumerate().filter(|it| !is_shared(it));
+        let faults = case.faults.iter().enumerate().filter(|entry| !is_shared(entry));
         times.extend(faults.filter_map(|(_, fault)| fault_time(fault)));
         let same = case.calls.iter().zip(&other.calls).take_while(|(a, b)| a == b).count();
         times.extend(case.calls.get(same).map(|call| call.at));
@@ -205,8 +209,8 @@ pub(crate) mod tests {
     /// Returns a case with a shared start, three calls, a wrong clock and a power loss.
     pub(crate) fn case() -> ServiceCase {
         let mut nodes = vec![Config::from(Name("server".into())); 3];
-        Settings::update(&mut nodes, |it| {
-            it.start = Some(Start { seed: Some(8), clients_at_us: 50_000, only_loads: false })
+        Settings::update(&mut nodes, |settings| {
+            settings.start = Some(Start { seed: Some(8), clients_at_us: 50_000, only_loads: false })
         });
         let call = |id: u32| {
             let (at, op) = (ms(100 + 100 * u64::from(id)), Data::Text(id.to_string()));
@@ -248,7 +252,7 @@ pub(crate) mod tests {
             (choices.preempt_one_in, choices.buggify_seed) = (Some(4), Some(5));
             (choices.loss_seed, choices.lost) = (Some(6), Some(Vec::new()));
             (choices.slow, choices.evict) = (true, true);
-            Settings::update(&mut case.nodes, |it| it.unpaced = true);
+            Settings::update(&mut case.nodes, |settings| settings.unpaced = true);
         });
         assert_eq!(prefix(&other).expect("it has a start"), prefix(&case()).expect("so has this"));
     }
@@ -257,14 +261,15 @@ pub(crate) mod tests {
     fn a_prefix_depends_on_the_start_and_the_machines() {
         let changes: [fn(&mut ServiceCase); 5] = [
             |case| {
-                Settings::update(&mut case.nodes, |it| {
-                    it.start =
+                Settings::update(&mut case.nodes, |settings| {
+                    settings.start =
                         Some(Start { seed: Some(7), clients_at_us: 50_000, only_loads: false })
                 })
             },
             |case| {
-                Settings::update(&mut case.nodes, |it| {
-                    it.start = Some(Start { seed: Some(8), clients_at_us: 1, only_loads: false })
+                Settings::update(&mut case.nodes, |settings| {
+                    settings.start =
+                        Some(Start { seed: Some(8), clients_at_us: 1, only_loads: false })
                 })
             },
             |case| case.nodes[1].choices.posix = true,
@@ -275,7 +280,9 @@ pub(crate) mod tests {
             assert_ne!(prefix(&changed(change)), prefix(&case()), "change {index}");
         }
         assert_eq!(
-            prefix(&changed(|case| Settings::update(&mut case.nodes, |it| it.start = None))),
+            prefix(&changed(
+                |case| Settings::update(&mut case.nodes, |settings| settings.start = None)
+            )),
             None
         );
     }
@@ -283,11 +290,14 @@ pub(crate) mod tests {
     #[test]
     fn a_start_without_a_seed_has_that_of_its_case() {
         let own = changed(|case| {
-            Settings::update(&mut case.nodes, |it| {
-                it.start = Some(Start { seed: None, clients_at_us: 0, only_loads: false })
+            Settings::update(&mut case.nodes, |settings| {
+                settings.start = Some(Start { seed: None, clients_at_us: 0, only_loads: false })
             });
         });
-        assert_eq!([case(), own].map(|it| prefix(&it).map(|it| it.seed.0)), [Some(8), Some(9)]);
+        assert_eq!(
+            [case(), own].map(|case| prefix(&case).map(|prefix| prefix.seed.0)),
+            [Some(8), Some(9)]
+        );
     }
 
     #[test]

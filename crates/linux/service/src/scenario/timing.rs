@@ -73,7 +73,7 @@ pub(super) fn fit_to_script(case: &mut ServiceCase, length: Duration) {
     let rng = &mut Rng::new(mix(case.seed.0, !KEY));
     case.calls.clear();
     case.faults.retain(|fault| start(fault).is_some());
-    for fault in case.faults.iter_mut().filter(|it| start(it) != Some(Duration::ZERO)) {
+    for fault in case.faults.iter_mut().filter(|fault| start(fault) != Some(Duration::ZERO)) {
         fault.place = Place::At(moment(rng, length));
     }
     let later = length.saturating_sub(case.heal_at);

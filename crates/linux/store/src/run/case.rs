@@ -106,7 +106,7 @@ impl Case {
     /// Returns the numbers of batches and of faults.
     pub(crate) fn size(&self) -> (usize, usize) {
         let ops = self.processes.iter().flat_map(|process| &process.ops);
-        let errors = self.processes.iter().filter(|it| it.error.is_some()).count();
+        let errors = self.processes.iter().filter(|process| process.error.is_some()).count();
         let earlier = self.processes.iter().rev().skip(1);
         let crashes = earlier.filter(|process| !process.is_clean()).count();
         (ops.filter(|op| matches!(op, Op::Apply { .. })).count(), errors + crashes)

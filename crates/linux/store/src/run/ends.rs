@@ -40,8 +40,8 @@ pub(super) fn reply(request: &Request, recording: &Recording) -> (Reply, Vec<Ima
         Want::Last => {
             let disk = &steps[last.step].disk;
             let all = disk.writeback().report(&Loss::Everything);
-            let lost = all.iter().filter(|it| it.change.is_some());
-            let lost = lost.map(|it| Lost { write: it.index, sectors: 0 }).collect();
+            let lost = all.iter().filter(|write| write.change.is_some());
+            let lost = lost.map(|write| Lost { write: write.index, sectors: 0 }).collect();
             builder.add_one(disk, last.clone());
             builder.add_one(disk, End { lost: Some(lost), ..last });
         }
@@ -49,7 +49,8 @@ pub(super) fn reply(request: &Request, recording: &Recording) -> (Reply, Vec<Ima
         Want::All => (0..steps.len()).for_each(|step| builder.add_step(request, steps, step)),
         Want::Upkeep => {
             let latest = |kind| {
-                let all = (1..steps.len()).filter(move |it| upkeep(&steps[*it]).contains(&kind));
+                let all =
+                    (1..steps.len()).filter(move |step| upkeep(&steps[*step]).contains(&kind));
                 all.rev().take(SAMPLED_STEPS)
             };
             for step in Upkeep::ALL.into_iter().flat_map(latest).collect::<BTreeSet<_>>() {
@@ -74,7 +75,12 @@ pub(super) fn reply(request: &Request, recording: &Recording) -> (Reply, Vec<Ima
 fn upkeep(step: &Recorded) -> Vec<Upkeep> {
     let changes = [DiskChange::Create, DiskChange::Free, DiskChange::Overwrite];
     let has = |change| step.history.points.iter().any(|point| point.kind == change);
-    Upkeep::ALL.into_iter().zip(changes).filter(|(_, it)| has(*it)).map(|(kind, _)| kind).collect()
+    Upkeep::ALL
+        .into_iter()
+        .zip(changes)
+        .filter(|(_, change)| has(*change))
+        .map(|(kind, _)| kind)
+        .collect()
 }
 
 /// Returns the disk at an end, unless the run has no such moment.
@@ -104,8 +110,8 @@ impl Builder {
         });
         // Another state with the same image at the same moment would get the same verdict.
         let moment = self.reply.ends.iter().rev();
-        let mut moment =
-            moment.take_while(|it| (it.end.step, it.end.changes) == (end.step, end.changes));
+        let mut moment = moment
+            .take_while(|other| (other.end.step, other.end.changes) == (end.step, end.changes));
         if !moment.any(|other| other.image == image) {
             self.reply.ends.push(Ending { end, image });
         }
@@ -147,7 +153,7 @@ impl Builder {
         let points = &recorded.history.points;
         let all: Vec<usize> = (0..points.len()).collect();
         let is_rare =
-            |it: &usize| matches!(points[*it].kind, DiskChange::Create | DiskChange::Free);
+            |index: &usize| matches!(points[*index].kind, DiskChange::Create | DiskChange::Free);
         let rare: Vec<usize> = (0..points.len()).filter(is_rare).collect();
         let mut chosen: BTreeSet<usize> = spread(&rare, SAMPLED_POINTS / 2).copied().collect();
         chosen.extend(spread(&all, SAMPLED_POINTS - chosen.len()));
@@ -209,7 +215,7 @@ fn changes(step: &Recorded, count: usize) -> Vec<Change> {
     };
     let mut changes: Vec<_> = points.iter().enumerate().map(describe).collect();
     if let Some((text, change, before)) =
-        step.history.error.clone().filter(|it| it.2 <= points.len())
+        step.history.error.clone().filter(|error| error.2 <= points.len())
     {
         let (at, site) =
             (points.get(before).map_or(step.at, |next| next.at), call_site(change, FRAMES));

@@ -63,7 +63,9 @@ pub(super) fn record(
         let text = info.payload().downcast_ref::<&str>().copied();
         let text = text.or(info.payload().downcast_ref::<String>().map(String::as_str));
         let (location, text) = (location.unwrap_or_default(), text.unwrap_or("a panic").to_owned());
-        with_recording(|it| _ = it.panic.get_or_insert((it.steps.len(), location, text)));
+        with_recording(|recording| {
+            _ = recording.panic.get_or_insert((recording.steps.len(), location, text))
+        });
     }));
     let backtraces = request.want == Want::Story;
     // Resolving the stacks of a hang takes time.
@@ -76,7 +78,7 @@ pub(super) fn record(
             (sweep.open, control::disk(machine), request.process.clone());
         kernel::start(machine, move || {
             drive(open, &directory, &process, machine);
-            with_recording(|it| it.is_complete = true);
+            with_recording(|recording| recording.is_complete = true);
             control::end_process(machine);
         });
         supervise(machine, backtraces);
@@ -115,15 +117,16 @@ fn supervise(machine: Id, wants_stacks: bool) {
     let (mut steps, mut periods) = (0, 0);
     while kernel::exited(Some(kernel::now() + nanos(ERROR_TIME))).is_none() {
         control::repair_disk(machine);
-        let before = std::mem::replace(&mut steps, with_recording(|it| it.steps.len()));
+        let before =
+            std::mem::replace(&mut steps, with_recording(|recording| recording.steps.len()));
         periods = if steps == before { periods + 1 } else { 0 };
         if periods == HANG_PERIODS {
             end_step(StepResult::Hang);
             let stacks = if wants_stacks { kernel::thread_dump() } else { String::new() };
-            return with_recording(|it| it.stacks = stacks);
+            return with_recording(|recording| recording.stacks = stacks);
         }
     }
-    if !with_recording(|it| it.is_complete) {
+    if !with_recording(|recording| recording.is_complete) {
         end_step(StepResult::Exit);
     }
 }
@@ -132,7 +135,7 @@ fn end_step(outcome: StepResult) {
     control::disarm();
     let Some((history, disk)) = control::disk_history() else { return };
     let at = kernel::now();
-    with_recording(|it| it.steps.push(Recorded { outcome, at, history, disk }));
+    with_recording(|recording| recording.steps.push(Recorded { outcome, at, history, disk }));
 }
 
 /// Performs the steps, until one leaves the store unusable.
@@ -150,7 +153,8 @@ fn drive(open: Open, directory: &Path, process: &Process, machine: Id) {
         let outcome = match result {
             Ok(result) => result.unwrap_or_else(|error| StepResult::Error(error.to_string())),
             Err(_) => {
-                let (_, location, text) = with_recording(|it| it.panic.clone()).unwrap_or_default();
+                let (_, location, text) =
+                    with_recording(|recording| recording.panic.clone()).unwrap_or_default();
                 StepResult::Panic(location, text)
             }
         };

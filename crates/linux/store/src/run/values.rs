@@ -28,7 +28,7 @@ pub(super) fn identify(all: &[Stored]) -> StepResult {
             Some(origin) => state.push(origin),
             None => {
                 let place =
-                    key.map_or(format!("entry {index}"), |it| format!("key {}", key_name(it)));
+                    key.map_or(format!("entry {index}"), |key| format!("key {}", key_name(key)));
                 let len = bytes.len();
                 return StepResult::Corrupt(format!(
                     "reads {len} bytes as {place}, which no batch wrote"

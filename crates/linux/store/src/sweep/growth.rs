@@ -42,10 +42,10 @@ impl Search<'_> {
         self.coverage.growth.bytes = self.coverage.growth.bytes.max(bytes);
         // Stop where the last kind of upkeep has happened twice.
         let second = |kind| {
-            (1..=reached).filter(|it| reply.steps[*it].upkeep.contains(&kind)).take(2).last()
+            (1..=reached).filter(|step| reply.steps[*step].upkeep.contains(&kind)).take(2).last()
         };
         let enough = Upkeep::ALL.into_iter().filter_map(second).fold(MIN_OPS, usize::max);
-        let has_failed = reply.steps.iter().take(reached + 1).any(|it| !is_ok(&it.outcome));
+        let has_failed = reply.steps.iter().take(reached + 1).any(|step| !is_ok(&step.outcome));
         ops.truncate(if has_failed { reached } else { enough.min(reached) });
         ops.extend([Op::Sync, Op::Wait, Op::Wait, Op::Read, Op::Close]);
 

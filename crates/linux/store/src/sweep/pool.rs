@@ -23,7 +23,9 @@ impl Pool {
     pub(super) fn new(name: &str, deadline: Duration, jobs: Option<NonZero<usize>>) -> Self {
         let test = TestProgram::own(name);
         let servers = process_pool::Pool::new(move || {
-            test.start(Role::ForkServer, |it| kernel::disable_aslr(it.stderr(Stdio::null())))
+            test.start(Role::ForkServer, |command| {
+                kernel::disable_aslr(command.stderr(Stdio::null()))
+            })
         });
         let threads = jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
         let timeout = deadline.saturating_add(REPORT_TIME);

@@ -142,10 +142,13 @@ impl Start {
         let step = first.end.as_ref().map_or(first.ops.len(), |end| end.step);
         let ran = self.run(pool, first, Want::Step(step));
         let mut seen = BTreeSet::new();
-        let ends =
-            ran.reply.ends.iter().filter(|it| seen.insert((it.image, it.end.changes.is_some())));
+        let ends = ran
+            .reply
+            .ends
+            .iter()
+            .filter(|ended| seen.insert((ended.image, ended.end.changes.is_some())));
         let mut ends: Vec<_> = ends.collect();
-        ends.sort_by_key(|it| it.end.lost.as_ref().map(Vec::len));
+        ends.sort_by_key(|ended| ended.end.lost.as_ref().map(Vec::len));
         find(pool, &ends, budget, |ending| {
             let next = self.after(first, &ran, ending).map_err(Stop::Failed);
             fails(next.and_then(|next| next.follow(pool, rest)))
@@ -192,7 +195,7 @@ fn cause(Case { processes, .. }: &Case) -> &'static str {
         }
         Some(PlacedError { error: IoError::Short, .. }) => "after a short write",
         Some(_) => "after an I/O error",
-        None if earlier.iter().flat_map(|it| &it.end).any(|end| end.lost.is_some()) => {
+        None if earlier.iter().flat_map(|process| &process.end).any(|end| end.lost.is_some()) => {
             "after a power loss"
         }
         None if earlier.iter().all(Process::is_clean) => "without a fault",

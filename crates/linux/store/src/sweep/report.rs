@@ -26,14 +26,15 @@ impl Store<'_> {
         progress: &Progress,
     ) -> (Report, Vec<String>) {
         let (sweep, covered) = (self.sweep, &search.coverage);
-        let counts = |it: &Finding| match sweep.expected {
-            Some(_) => sweep.is_expected(it),
-            None => !it.is_unknown && !sweep.ignores(it),
+        let counts = |finding: &Finding| match sweep.expected {
+            Some(_) => sweep.is_expected(finding),
+            None => !finding.is_unknown && !sweep.ignores(finding),
         };
         let (violations, rest): (Vec<_>, Vec<_>) =
             search.findings.iter().partition(|(finding, _)| counts(finding));
         let others = || rest.iter().filter(|(finding, _)| !sweep.ignores(finding));
-        let unknown = others().find(|(it, _)| it.is_unknown).filter(|_| violations.is_empty());
+        let unknown =
+            others().find(|(finding, _)| finding.is_unknown).filter(|_| violations.is_empty());
         let interrupted = progress.stop.load(Ordering::Relaxed);
         let vacuous = match &sweep.expected {
             _ if interrupted || unknown.is_some() || !violations.is_empty() => None,
@@ -52,7 +53,8 @@ impl Store<'_> {
             ),
             None => None,
         };
-        let mut lines = unknown.map(|(it, _)| self.story(&it.case).lines()).unwrap_or_default();
+        let mut lines =
+            unknown.map(|(finding, _)| self.story(&finding.case).lines()).unwrap_or_default();
         for (finding, count) in violations.iter().skip(1).chain(others()) {
             let count = plural(*count, "failure");
             lines.push(format!("  also     {} ({count})", finding.anomaly.signature()));
@@ -72,7 +74,7 @@ impl Store<'_> {
             unknown: unknown.map_or(0, |(_, count)| *count as u64),
             reason: unknown.map(|(finding, _)| finding.anomaly.message.clone()),
             findings: violations.iter().map(convert).collect(),
-            known: rest.iter().filter(|(it, _)| !it.is_unknown).map(convert).collect(),
+            known: rest.iter().filter(|(finding, _)| !finding.is_unknown).map(convert).collect(),
             vacuous: vacuous.into_iter().collect(),
             interrupted,
             expected: if sweep.expected.is_some() { Expected::Violated } else { Expected::Holds },
@@ -84,50 +86,56 @@ impl Store<'_> {
 
 /// Returns the lines that end every report.
 fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
-    let it = &search.coverage;
+    let coverage = &search.coverage;
     let extent = if search.is_over() { " until it stopped early" } else { "" };
     let profile = sweep.disk;
     let mut lines = vec![
         format!(
             "  covered  {} of {} batches{extent}: {} crash points, {} disk states ({profile} \
              profile), {} distinct images",
-            plural(it.workloads as usize, "workload"),
+            plural(coverage.workloads as usize, "workload"),
             sweep.batches,
-            it.crash_points,
-            it.states,
-            it.images.len(),
+            coverage.crash_points,
+            coverage.states,
+            coverage.images.len(),
         ),
         format!(
             "           a second crash at {} points, in {} of the {} recoveries that write",
-            it.second_crash_points, it.recoveries.1, it.recoveries.0
+            coverage.second_crash_points, coverage.recoveries.1, coverage.recoveries.0
         ),
         match sweep.io_errors {
-            true => format!("           {} I/O errors at {} calls", it.errors, it.error_calls.0),
+            true => format!(
+                "           {} I/O errors at {} calls",
+                coverage.errors, coverage.error_calls.0
+            ),
             false => "           no I/O errors".to_owned(),
         },
     ];
-    if it.skipped_states > 0 {
-        let states = plural(it.skipped_states, "disk state");
+    if coverage.skipped_states > 0 {
+        let states = plural(coverage.skipped_states, "disk state");
         lines.push(format!("  skipped  {states}, where many writes were unsynced"));
     }
-    if it.error_calls.1 > 0 {
-        let calls = plural(it.error_calls.1, "call");
+    if coverage.error_calls.1 > 0 {
+        let calls = plural(coverage.error_calls.1, "call");
         lines.push(format!("  skipped  I/O errors at {calls}, within long runs of calls"));
     }
-    for (what, (count, example)) in &it.reactions {
+    for (what, (count, example)) in &coverage.reactions {
         lines.push(format!("  note     {count} {what}, which loses nothing; it {example}"));
     }
     for text in &sweep.ignored {
-        let matching =
-            search.findings.iter().filter(|(it, _)| it.anomaly.signature().contains(text));
+        let matching = search
+            .findings
+            .iter()
+            .filter(|(finding, _)| finding.anomaly.signature().contains(text));
         let count: usize = matching.map(|(_, count)| count).sum();
         lines.push(format!("  ignored  {text:?}: {}", plural(count, "failure")));
     }
     lines.extend(
-        it.growth
+        coverage
+            .growth
             .lines()
             .into_iter()
-            .filter(|_| it.growth.bytes > 0 || it.growth.obstacle.is_some()),
+            .filter(|_| coverage.growth.bytes > 0 || coverage.growth.obstacle.is_some()),
     );
     if !sweep.contract.is_durable {
         lines.push("  not exercised   durability: the store does not promise it".to_owned());

@@ -27,8 +27,8 @@ pub(super) fn parse(SavedCase { path, text }: &SavedCase) -> Result<Repro<Case>,
 pub(super) fn verdict(finding: Option<&Finding>) -> Verdict {
     match finding {
         None => Verdict::Holds,
-        Some(it) if it.is_unknown => Verdict::Unknown(it.anomaly.message.clone()),
-        Some(it) => Verdict::Violated(it.anomaly.clone()),
+        Some(finding) if finding.is_unknown => Verdict::Unknown(finding.anomaly.message.clone()),
+        Some(finding) => Verdict::Violated(finding.anomaly.clone()),
     }
 }
 
@@ -36,7 +36,7 @@ impl Store<'_> {
     /// Runs a saved case, and returns its failure and its story.
     fn run_saved(&self, saved: &Repro<Case>) -> (Option<Finding>, Story) {
         let finding = self.failure(&saved.case, &|finding| saved.matches(&finding.anomaly));
-        let story = self.story(finding.as_ref().map_or(&saved.case, |it| &it.case));
+        let story = self.story(finding.as_ref().map_or(&saved.case, |finding| &finding.case));
         (finding, story)
     }
 
@@ -53,7 +53,9 @@ impl Store<'_> {
         if let Err(Stop::Failed(finding)) = first.follow(pool, processes) {
             return Some(*finding);
         }
-        let faulty = processes.iter().position(|it| it.error.is_some() || it.end.is_some())?;
+        let faulty = processes
+            .iter()
+            .position(|process| process.error.is_some() || process.end.is_some())?;
         let start = first.follow(pool, &processes[..faulty]).ok()?;
         start.refit(pool, &processes[faulty..], is_same, &mut { usize::MAX })
     }
@@ -82,7 +84,7 @@ impl Cases for Store<'_> {
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
-        let finding = self.run_saved(&parse(case)?).0.filter(|it| !it.is_unknown);
+        let finding = self.run_saved(&parse(case)?).0.filter(|finding| !finding.is_unknown);
         let exhibit = finding.map(|finding| self.exhibit(finding, Some(effort))).transpose();
         exhibit.map_err(|broken| Error::Invalid(format!("{}: {broken}", case.path.display())))
     }
@@ -100,7 +102,9 @@ impl Cases for Store<'_> {
 
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
         let (finding, story) = self.run_saved(&parse(case)?);
-        Ok(finding.filter(|it| !it.is_unknown).map(|finding| self.why_of(finding, &story)))
+        Ok(finding
+            .filter(|finding| !finding.is_unknown)
+            .map(|finding| self.why_of(finding, &story)))
     }
 
     fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {

@@ -80,8 +80,9 @@ impl<'a> Search<'a> {
     /// Publishes the progress, and returns whether to stop at once. An unknown run can take as long
     /// as its deadline.
     pub(super) fn is_over(&self) -> bool {
-        let ends =
-            |it: &Finding| self.sweep.is_expected(it) || it.is_unknown && !self.sweep.ignores(it);
+        let ends = |finding: &Finding| {
+            self.sweep.is_expected(finding) || finding.is_unknown && !self.sweep.ignores(finding)
+        };
         self.progress.cases.store(self.pool.runs(), Ordering::Relaxed);
         self.progress.stop.load(Ordering::Relaxed)
             || self.findings.iter().any(|(finding, _)| ends(finding))
@@ -155,10 +156,10 @@ impl<'a> Search<'a> {
         let mut new = BTreeSet::new();
         let unseen = starts
             .iter()
-            .filter(|it| !self.recoveries.contains_key(&key(it)) && new.insert(key(it)));
+            .filter(|start| !self.recoveries.contains_key(&key(start)) && new.insert(key(start)));
         let unseen: Vec<_> = unseen.collect();
         for (start, recovery) in
-            unseen.iter().zip(self.pool.map(&unseen, |it| self.run_recovery(it)))
+            unseen.iter().zip(self.pool.map(&unseen, |start| self.run_recovery(start)))
         {
             self.coverage.images.insert(start.digest);
             self.coverage.states += usize::from(recovery.second.is_some());
@@ -185,8 +186,11 @@ impl<'a> Search<'a> {
         let ran = start.run(self.pool, &probe, Want::Last);
         let is_fine =
             |outcome: &StepResult| matches!(outcome, StepResult::Ok | StepResult::Read(_));
-        let ending =
-            ran.reply.ends.last().filter(|_| ran.reply.steps.iter().all(|it| is_fine(&it.outcome)));
+        let ending = ran
+            .reply
+            .ends
+            .last()
+            .filter(|_| ran.reply.steps.iter().all(|step| is_fine(&step.outcome)));
         let second = ending.map(|ending| {
             // The model depends on the crash point, and is applied later.
             let mut next = Start { image: ran.images[ending.image].clone(), ..start.clone() };
@@ -254,7 +258,8 @@ impl<'a> Search<'a> {
             let runs = self.pool.map(chunk, |variant| start.run(self.pool, variant, Want::Last));
             for (variant, ran) in chunk.iter().zip(runs) {
                 // Every call gets this error once.
-                let is_eio = variant.error.is_some_and(|it| it.error == IoError::Eio && !it.evict);
+                let is_eio =
+                    variant.error.is_some_and(|error| error.error == IoError::Eio && !error.evict);
                 self.coverage.error_calls.0 += usize::from(is_eio);
                 match start.judge(variant, &ran.reply) {
                     Err(finding) => self.add(*finding),
@@ -275,7 +280,7 @@ impl<'a> Search<'a> {
 
     /// Counts the reactions to an I/O error that lose nothing, but that an author may not intend.
     fn note_reaction(&mut self, process: &Process, reply: &Reply) {
-        let is_short = process.error.is_some_and(|it| it.error == IoError::Short);
+        let is_short = process.error.is_some_and(|error| error.error == IoError::Short);
         let reaction = reply.steps.iter().find_map(|step| match &step.outcome {
             StepResult::Error(_) if is_short => {
                 Some(("short reads or writes made it fail", &step.outcome))

@@ -102,8 +102,9 @@ impl Shrinker<'_> {
         if self.offer_exactly(&case) {
             return true;
         }
-        let is_faulty =
-            |it: &usize| case.processes[*it].error.is_some() || case.processes[*it].end.is_some();
+        let is_faulty = |index: &usize| {
+            case.processes[*index].error.is_some() || case.processes[*index].end.is_some()
+        };
         let Some(faulty) = (index..case.processes.len()).find(is_faulty) else { return false };
         let (earlier, rest) = case.processes.split_at(faulty);
         let Ok(start) = Start::first(&case, self.contract).follow(self.pool, earlier) else {
@@ -112,8 +113,12 @@ impl Shrinker<'_> {
         let signature = self.best.anomaly.signature();
         let allowed = self.budget.min(MAX_PLACES);
         let mut left = allowed;
-        let found =
-            start.refit(self.pool, rest, &|it| it.anomaly.signature() == signature, &mut left);
+        let found = start.refit(
+            self.pool,
+            rest,
+            &|finding| finding.anomaly.signature() == signature,
+            &mut left,
+        );
         self.budget -= allowed - left;
         found.map(|found| self.best = found).is_some()
     }
@@ -146,8 +151,10 @@ impl Shrinker<'_> {
 
     fn drop_ops(&mut self) {
         for index in 0..self.processes().len() {
-            for step in (1..=self.processes().get(index).map_or(0, |it| it.ops.len())).rev() {
-                if self.processes().get(index).is_some_and(|it| step <= it.ops.len()) {
+            for step in
+                (1..=self.processes().get(index).map_or(0, |process| process.ops.len())).rev()
+            {
+                if self.processes().get(index).is_some_and(|process| step <= process.ops.len()) {
                     self.offer(index, |all| drop_step(&mut all[index], step));
                 }
             }
@@ -157,12 +164,13 @@ impl Shrinker<'_> {
     /// Removes entries from batches, and makes values smaller.
     fn simplify_batches(&mut self) {
         let all = self.processes().iter().enumerate();
-        let places = all.flat_map(|(index, it)| (0..it.ops.len()).map(move |op| (index, op)));
+        let places =
+            all.flat_map(|(index, process)| (0..process.ops.len()).map(move |op| (index, op)));
         for (index, op) in places.collect::<Vec<_>>() {
             let edit = |this: &mut Self, edit: &dyn Fn(&mut Entries)| {
                 this.offer(index, |all| {
                     if let Some(Op::Apply { entries, .. }) =
-                        all.get_mut(index).and_then(|it| it.ops.get_mut(op))
+                        all.get_mut(index).and_then(|process| process.ops.get_mut(op))
                     {
                         edit(entries);
                     }
@@ -220,7 +228,7 @@ pub(super) fn drop_step(process: &mut Process, step: usize) {
     let places = process
         .error
         .iter_mut()
-        .map(|it| &mut it.step)
-        .chain(process.end.iter_mut().map(|it| &mut it.step));
+        .map(|error| &mut error.step)
+        .chain(process.end.iter_mut().map(|end| &mut end.step));
     places.filter(|at| **at >= step).for_each(|at| *at -= 1);
 }

@@ -170,7 +170,7 @@ impl Story {
             for Write { text, path, rules, site, sync } in &reply.story.writes {
                 let what = if rules.is_empty() { EventKind::Mark } else { EventKind::Fault };
                 let parts = [text].into_iter().chain(rules.iter().map(|(_, meaning)| meaning));
-                let parts = parts.chain([sync]).chain(site.first()).filter(|it| !it.is_empty());
+                let parts = parts.chain([sync]).chain(site.first()).filter(|part| !part.is_empty());
                 let mut write =
                     event(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));
                 write.set_tag(Tag::Unsynced { kept: rules.is_empty(), path: path.clone() });

@@ -58,7 +58,7 @@ impl Store<'_> {
             };
             Some(Turning { before: futures(&variant.case, start)?, after: futures(&case, end)? })
         });
-        let futures = turning.iter().flat_map(|it| [it.before, it.after]).collect();
+        let futures = turning.iter().flat_map(|turning| [turning.before, turning.after]).collect();
         let names = LANES.map(str::to_owned).into();
         Why { anomaly, parts, nearest, futures, turning, events, names }
     }
@@ -117,6 +117,7 @@ fn variants(case: &Case, story: &Story) -> Vec<Variant> {
 /// Returns the range of the events that show the last fault and its damage.
 fn last_fault_events(events: &[TraceEvent]) -> Option<(usize, usize)> {
     let last = events.iter().rposition(|event| event.what == EventKind::Fault)?;
-    let is_same = |it: &TraceEvent| it.what == EventKind::Fault && it.origin == events[last].origin;
+    let is_same =
+        |other: &TraceEvent| other.what == EventKind::Fault && other.origin == events[last].origin;
     Some((events.iter().position(is_same)?, last + 1))
 }

@@ -93,13 +93,13 @@ pub(crate) fn load(file: &File) -> Result<(), String> {
         check(group.container.as_ref(), scripts)
             .map_err(|why| format!("[machines.{name}]: {why}"))?;
     }
-    file.workload.iter().try_for_each(|it| {
+    file.workload.iter().try_for_each(|workload| {
         // `fault` is a shell script.
-        let fault = it.script.as_ref().map(|_| "fault $VERB");
-        let scripts = texts([&it.setup, &it.run, &it.r#final]).chain(fault);
+        let fault = workload.script.as_ref().map(|_| "fault $VERB");
+        let scripts = texts([&workload.setup, &workload.run, &workload.r#final]).chain(fault);
         let requests = crate::requests::declared::scripts(file);
-        let scripts = scripts.chain(requests.iter().map(|it| it.get_ref().as_str()));
-        check(it.container.as_ref(), scripts).map_err(|why| format!("[workload]: {why}"))
+        let scripts = scripts.chain(requests.iter().map(|request| request.get_ref().as_str()));
+        check(workload.container.as_ref(), scripts).map_err(|why| format!("[workload]: {why}"))
     })
 }
 

@@ -345,7 +345,8 @@ pub(crate) struct Time(pub(crate) Duration);
 impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let range = Duration::from_millis(1)..=Duration::from_secs(24 * 60 * 60);
-        let time = humantime_serde::deserialize(deserializer).ok().filter(|it| range.contains(it));
+        let time =
+            humantime_serde::deserialize(deserializer).ok().filter(|time| range.contains(time));
         time.map(Self).ok_or_else(|| D::Error::custom("expected a time from \"1ms\" to \"24h\""))
     }
 }
@@ -360,7 +361,8 @@ fn date<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Er
     let parse =
         |suffix| humantime_serde::re::humantime::parse_rfc3339_weak(&format!("{text}{suffix}"));
     let time = parse("").or(parse("T00:00:00")).ok().filter(|_| ("2000".."2200").contains(&&*text));
-    let seconds = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).map(|it| it.as_secs());
+    let seconds =
+        time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).map(|elapsed| elapsed.as_secs());
     seconds.map(Some).ok_or_else(|| {
         D::Error::custom("expected a date from 2000 to 2199, such as \"2027-03-01\"")
     })
@@ -411,7 +413,8 @@ fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D:
 /// Returns whether the machines of a group would have a name that the harness uses.
 pub(crate) fn is_reserved(name: &str, is_numbered: bool) -> bool {
     let lower = name.to_ascii_lowercase();
-    let is_client = lower.strip_prefix("client-").is_some_and(|it| it.parse::<u16>().is_ok());
+    let is_client =
+        lower.strip_prefix("client-").is_some_and(|number| number.parse::<u16>().is_ok());
     ["localhost", "test"].contains(&&*lower) || is_client || lower == "client" && is_numbered
 }
 

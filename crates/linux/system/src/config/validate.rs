@@ -128,31 +128,40 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
             warnings.push(format!("`env` cannot set {name}: assertions would not be seen"));
         }
     }
-    let commands =
-        file.workload.iter().flat_map(|it| [("script", &it.script), ("final", &it.r#final)]);
+    let commands = file
+        .workload
+        .iter()
+        .flat_map(|workload| [("script", &workload.script), ("final", &workload.r#final)]);
     for (key, script) in commands {
-        if let Some(line) = script.as_ref().and_then(|it| ignored_check(it.get_ref())) {
+        if let Some(line) = script.as_ref().and_then(|script| ignored_check(script.get_ref())) {
             warnings.push(format!("`{key}` goes on if `{line}` fails: start it with `set -e`"));
         }
     }
     let journeys = file.workload.iter().flat_map(|workload| &workload.journey);
     warnings.extend(journeys.flat_map(|command| script_files::flaws(command.get_ref())));
-    let has_script = file.workload.iter().any(|it| it.script.is_some());
-    for (name, group) in file.machines.iter().filter(|(_, it)| it.upgrade.is_some() && !has_script)
+    let has_script = file.workload.iter().any(|workload| workload.script.is_some());
+    for (name, group) in
+        file.machines.iter().filter(|(_, group)| group.upgrade.is_some() && !has_script)
     {
         if !group.faults.unwrap_or(file.default_faults()).includes(ServiceKind::Upgrade) {
             warnings.push(format!("{name} never runs its `upgrade`: add `upgrade` to `faults`"));
         }
     }
     let values = file.variables().flat_map(Variables::values);
-    let commands = file.machines.values().flat_map(|it| &it.run).map(|it| it.get_ref().as_str());
+    let commands = file
+        .machines
+        .values()
+        .flat_map(|group| &group.run)
+        .map(|command| command.get_ref().as_str());
     let mut texts =
         file.variables().flat_map(Variables::values).map(String::as_str).chain(commands);
     if file.root.is_none() && texts.any(|text| text.contains("$TRIBUNAL_PROJECT/..")) {
         warnings.push("set `root = \"..\"`, so that programs can use files above this one".into());
     }
     let names: BTreeSet<_> = values.flat_map(|value| shell::references(value)).collect();
-    for name in names.into_iter().filter(|it| *it != PROJECT && !file.passed.contains_key(*it)) {
+    for name in
+        names.into_iter().filter(|name| *name != PROJECT && !file.passed.contains_key(*name))
+    {
         warnings.push(format!(
             "`env` passes on the text ${name}. For the shell's value, add `pass_env = [{name:?}]`"
         ));
@@ -167,7 +176,7 @@ fn ignored_check(script: &str) -> Option<&str> {
     let mut lines = script.trim().lines().map(str::trim);
     lines.next_back().filter(|_| !script.contains("set -e") && !script.contains("$?"))?;
     lines.find(|line| {
-        CHECKS.iter().any(|it| line.starts_with(it))
+        CHECKS.iter().any(|check| line.starts_with(check))
             && !line.contains("||")
             && !line.contains("<<")
             && !line.ends_with(['&', '|', '\\', '"', '\''])
@@ -175,10 +184,11 @@ fn ignored_check(script: &str) -> Option<&str> {
 }
 
 fn check(file: &File) -> Result<(), Mistake> {
-    if let Some(root) = file.root.as_ref().filter(|it| shell::root(it.get_ref()).is_none()) {
+    if let Some(root) = file.root.as_ref().filter(|root| shell::root(root.get_ref()).is_none()) {
         return mistake(root, "expected a parent directory other than /, such as \"../..\"");
     }
-    if let Some(known) = file.ignore.iter().find(|it| !it.signature.get_ref().contains(" / ")) {
+    if let Some(known) = file.ignore.iter().find(|known| !known.signature.get_ref().contains(" / "))
+    {
         return mistake(&known.signature, "expected a signature, as a failure's report prints it");
     }
     for error in file.unsimulated.values() {
@@ -194,8 +204,8 @@ fn check(file: &File) -> Result<(), Mistake> {
     file.supports(file.default_faults().and(file.all_faults().only(Faults::SERVICE)))
         .map_err(|why| Mistake(None, why))?;
     match (&file.workload, &file.maelstrom, file.machines.is_empty()) {
-        (None, Some(it), true) if file.prepare => {
-            mistake(&it.workload, "Maelstrom's nodes have nothing to `prepare`")
+        (None, Some(maelstrom), true) if file.prepare => {
+            mistake(&maelstrom.workload, "Maelstrom's nodes have nothing to `prepare`")
         }
         (None, Some(maelstrom), true) => check_maelstrom(maelstrom),
         (_, Some(maelstrom), _) => {
@@ -306,10 +316,12 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
         }
         group.ready.iter().try_for_each(check_ready)?;
         group.duplicate.iter().try_for_each(check_duplicate)?;
-        if let Some(other) = group.after.iter().find(|it| !file.machines.contains_key(*it)) {
+        if let Some(other) = group.after.iter().find(|other| !file.machines.contains_key(*other)) {
             return mistake(other, format!("there is no [machines.{}]", other.get_ref()));
         }
-        if let Some(files) = group.files.as_ref().filter(|it| !Path::new(it.get_ref()).is_dir()) {
+        if let Some(files) =
+            group.files.as_ref().filter(|files| !Path::new(files.get_ref()).is_dir())
+        {
             return mistake(files, format!("{:?} is not a directory", files.get_ref()));
         }
         if group.run.is_none() && group.container.is_none() {
@@ -324,7 +336,9 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
     }
     let mut pools = BTreeSet::new();
     let groups = file.machines.values();
-    for (group, alias) in groups.flat_map(|group| group.aliases.iter().map(move |it| (group, it))) {
+    for (group, alias) in
+        groups.flat_map(|group| group.aliases.iter().map(move |alias| (group, alias)))
+    {
         let name = alias.get_ref();
         let is_allowed =
             |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_.".contains(c);
@@ -382,7 +396,7 @@ fn check_ready(ready: &Spanned<Ready>) -> Result<(), Mistake> {
         return mistake(ready, "expected a port, a command or a text that the machine prints");
     }
     let is_number = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
-    let word = Some(text.trim()).filter(|it| !it.contains(char::is_whitespace));
+    let word = Some(text.trim()).filter(|word| !word.contains(char::is_whitespace));
     let word = word.filter(|_| matches!(ready.get_ref(), Ready::Command(_))).unwrap_or_default();
     if word.contains("://") || word.rsplit_once(':').is_some_and(|(_, port)| is_number(port)) {
         let advice =
@@ -423,7 +437,7 @@ fn check_client(script: &Script) -> Result<(), Mistake> {
     const INTERPRETERS: [&str; 8] =
         ["bash", "node", "perl", "php", "python", "python3", "ruby", "sh"];
     if let [program, path, ..] = &shell_words::split(script.get_ref()).unwrap_or_default()[..]
-        && INTERPRETERS.iter().any(|it| Path::new(program).ends_with(it))
+        && INTERPRETERS.iter().any(|interpreter| Path::new(program).ends_with(interpreter))
         && path.contains('.')
         && !path.starts_with(['-', '/'])
         && is_plain(path)
@@ -446,8 +460,8 @@ fn check_script(script: &Script, starts_on_empty_disk: bool) -> Result<(), Mista
     }
     let words = shell_words::split(script.get_ref()).unwrap_or_default();
     for word in words.iter().take(2) {
-        let path = word.strip_prefix(&format!("${PROJECT}/")).filter(|it| is_plain(it));
-        if let Some(path) = path.filter(|it| !Path::new(".").join(it).exists()) {
+        let path = word.strip_prefix(&format!("${PROJECT}/")).filter(|path| is_plain(path));
+        if let Some(path) = path.filter(|path| !Path::new(".").join(path).exists()) {
             return mistake(script, format!("there is no {path} beside this file"));
         }
         let is_own = Path::new(word).is_relative() && word.contains(['.', '/']);

@@ -148,8 +148,8 @@ impl Session<'_> {
             Op::Add(n) => ("add", json!(n), json!({ "delta": n }), None),
             Op::Read | Op::FinalRead => ("read", none, json!({}), Some("value")),
             Op::Get(key) => ("read", json!([key, null]), json!({ "key": key }), Some("value")),
-            Op::Write(key, it) => {
-                ("write", json!([key, it]), json!({ "key": key, "value": it }), None)
+            Op::Write(key, value) => {
+                ("write", json!([key, value]), json!({ "key": key, "value": value }), None)
             }
             Op::Cas(key, from, to) => (
                 "cas",

@@ -57,7 +57,7 @@ impl fmt::Debug for Text {
 impl Maelstrom {
     /// Returns the check of the workload's history.
     pub(crate) fn check(&self) -> Result<Check, String> {
-        let level = self.isolation.as_ref().map(|it| shell_words::quote(it.get_ref()));
+        let level = self.isolation.as_ref().map(|level| shell_words::quote(level.get_ref()));
         let level = level.map(|level| format!(" --isolation {level}")).unwrap_or_default();
         Check::new(&(self.workload.get_ref().flags().to_owned() + &level))
     }
@@ -66,7 +66,7 @@ impl Maelstrom {
         let none = &Variables::new();
         match (&self.bin, &self.run) {
             (Some(bin), _) => shell::program(file, none, &shell::in_project(bin.get_ref())),
-            (None, run) => shell::script(file, none, run.as_ref().map_or("", |it| it.get_ref())),
+            (None, run) => shell::script(file, none, run.as_ref().map_or("", |run| run.get_ref())),
         }
     }
 }
@@ -102,7 +102,9 @@ pub(crate) async fn run(
     let election = if kind == Kind::LinKv { ELECTION_TIME } else { Duration::ZERO };
     sleep(file.startup_time.map_or(election, |time| time.0)).await;
     script
-        .clients(maelstrom.clients.map_or(count.clamp(3, 10), |it| it.0), move || kind.ops())
+        .clients(maelstrom.clients.map_or(count.clamp(3, 10), |clients| clients.0), move || {
+            kind.ops()
+        })
         .await;
     let unavailable = maelstrom.availability.as_ref().and_then(|_| clients.unavailable());
     trial.heal().await;
@@ -138,7 +140,7 @@ async fn conclude(
                 let verdict = clients.history().judge(driver, check).await;
                 let why = format!("the final read of n{index} failed: {why}");
                 driver.evidence().add_fact(Fact::Unchecked(one_line(&why)));
-                let is_certain = verdict.anomaly().is_some_and(|it| it.class != "lost");
+                let is_certain = verdict.anomaly().is_some_and(|anomaly| anomaly.class != "lost");
                 return if is_certain { verdict } else { Verdict::Holds };
             }
         }

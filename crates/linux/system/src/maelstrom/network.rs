@@ -36,7 +36,8 @@ pub(super) struct Network {
 
 impl Network {
     pub(super) fn new(driver: &Driver, machines: &[Machine]) -> Self {
-        let nodes: Vec<_> = (0..machines.len() as u16).map(|it| NodeId(it).to_string()).collect();
+        let nodes: Vec<_> =
+            (0..machines.len() as u16).map(|index| NodeId(index).to_string()).collect();
         let services = services::NAMES.map(|name| (name.to_owned(), driver.network().address()));
         let addresses = nodes.iter().cloned().zip(machines.iter().map(Machine::address));
         let addresses = Mutex::new(addresses.chain(services).collect());
@@ -62,7 +63,10 @@ impl Network {
         src == node
             || src != dest
                 && !(is_client(src) && is_client(dest))
-                && lock(&self.sent).iter().rev().any(|it| it.src == *src && it.dest == node)
+                && lock(&self.sent)
+                    .iter()
+                    .rev()
+                    .any(|message| message.src == *src && message.dest == node)
     }
 
     pub(super) fn knows(&self, name: &str) -> bool {
@@ -86,8 +90,10 @@ impl Network {
     pub(super) async fn receive(&self, socket: &UdpSocket) -> io::Result<(usize, Message)> {
         let mut buffer = [0; 2 * SUMMARY];
         let (len, from) = socket.recv_from(&mut buffer).await?;
-        let id =
-            String::from_utf8_lossy(&buffer[..len]).lines().last().and_then(|it| it.parse().ok());
+        let id = String::from_utf8_lossy(&buffer[..len])
+            .lines()
+            .last()
+            .and_then(|line| line.parse().ok());
         let found = id.and_then(|id: usize| Some((id, lock(&self.sent).get(id)?.clone())));
         let (id, message) = found.ok_or(io::ErrorKind::InvalidData)?;
         // A client has a new socket for each operation, and a node may forward its request.
@@ -114,7 +120,7 @@ impl Message {
         else {
             return Err(MESSAGE);
         };
-        let is_id = |it: &Value| it.is_null() || json::text(it).parse::<i128>().is_ok();
+        let is_id = |value: &Value| value.is_null() || json::text(value).parse::<i128>().is_ok();
         if !body.is_object() {
             Err("a JSON object as the message's body")
         } else if fields.iter().any(|(name, value)| name != "id" || !is_id(value)) {
@@ -127,8 +133,9 @@ impl Message {
     }
 
     fn summary(&self) -> String {
-        let service =
-            [&self.src, &self.dest].into_iter().find(|it| services::NAMES.contains(&it.as_str()));
+        let service = [&self.src, &self.dest]
+            .into_iter()
+            .find(|name| services::NAMES.contains(&name.as_str()));
         let service = service.map(|name| format!("{name}: ")).unwrap_or_default();
         let fields = self.body.as_object().into_iter().flatten();
         let fields =

@@ -82,7 +82,9 @@ impl Kind {
                 move |(n, (writes, key))| if writes { write(key, n) } else { Step::Read(key) };
             let steps = || vec((any::<bool>(), 0..KEYS), 1..=STEPS as usize);
             let nth = move |n| {
-                steps().prop_map(move |it| Op::Txn((n * STEPS + 1..).zip(it).map(step).collect()))
+                steps().prop_map(move |drawn| {
+                    Op::Txn((n * STEPS + 1..).zip(drawn).map(step).collect())
+                })
             };
             sequence(nth).boxed()
         };

@@ -91,8 +91,9 @@ impl Relay {
             input.write_all((json::text(&line) + "\n").as_bytes()).await
         };
         let init = ("init", json!({ "node_id": id.to_string(), "node_ids": nodes }));
-        let topology =
-            self.topology.map(|it| ("topology", json!({ "topology": it.neighbors(nodes) })));
+        let topology = self
+            .topology
+            .map(|topology| ("topology", json!({ "topology": topology.neighbors(nodes) })));
         let mut held = Vec::new();
         let is_from_peer = |(_, message): &(usize, Message)| !is_client(&message.src);
         for (number, (kind, mut body)) in (1..).zip([init].into_iter().chain(topology)) {
@@ -105,11 +106,11 @@ impl Relay {
                     biased;
                     reply = replies.recv() => break reply.unwrap_or_default(),
                     received = self.network.receive(socket) => match received? {
-                        it if it.1.body["in_reply_to"].is_null() => held.push(it),
-                        it => write(it).await?,
+                        message if message.1.body["in_reply_to"].is_null() => held.push(message),
+                        message => write(message).await?,
                     },
                     () = self.release.notified(), if held.iter().any(is_from_peer) => {
-                        for message in held.extract_if(.., |it| is_from_peer(it)) {
+                        for message in held.extract_if(.., |message| is_from_peer(message)) {
                             write(message).await?;
                         }
                     }

@@ -60,7 +60,7 @@ struct Store {
 
 impl Store {
     fn get(&self, key: &Value, version: usize) -> Option<&Value> {
-        self.changes[..version].iter().rfind(|(it, _)| it == key).map(|(_, value)| value)
+        self.changes[..version].iter().rfind(|(changed, _)| changed == key).map(|(_, value)| value)
     }
 
     /// Returns the reply to a request in some version, and the value that it writes.

@@ -109,7 +109,9 @@ impl<'a> Client<'a> {
         if let Some(whole) = whole {
             let result = match output.as_ref().map(|output| output.status) {
                 Some(status) if status.success() => Ok(status.to_string()),
-                status => Err(Failure::Info(status.map_or("killed".into(), |it| it.to_string()))),
+                status => {
+                    Err(Failure::Info(status.map_or("killed".into(), |status| status.to_string())))
+                }
             };
             driver.calls().end(whole, result);
         }

@@ -129,7 +129,8 @@ pub(crate) async fn run(
         run.scene.get_or_init(|| scene);
     }
     driver.evidence().report(Event::Start(Parts {
-        clients: workload.has_clients() && !file.allow_unchecked.iter().any(|it| it == "clients"),
+        clients: workload.has_clients()
+            && !file.allow_unchecked.iter().any(|allowed| allowed == "clients"),
         checker: workload.check.is_some(),
         only_script: !workload.makes_calls() && workload.r#final.is_none(),
     }));
@@ -157,7 +158,7 @@ pub(crate) async fn run(
         return Verdict::Holds;
     }
     machines.recover(true).await;
-    let wait = workload.recovery_time.filter(|_| reads_state).map(|it| it.0);
+    let wait = workload.recovery_time.filter(|_| reads_state).map(|time| time.0);
     driver
         .recovery()
         .allow(
@@ -262,7 +263,7 @@ impl Run<'_> {
     async fn clients(&self, quotas: &[u16]) {
         let requests = join_all(self.requester().map(Requester::make_calls));
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0 && self.requester().is_none());
-        let client = self.workload.run.as_ref().map(|it| it.get_ref().as_str());
+        let client = self.workload.run.as_ref().map(|run| run.get_ref().as_str());
         let client = client.or((!self.workload.has_clients()).then_some("true"));
         let all = join_all(busy.map(async |(id, quota)| match self.workload.template {
             Some(_) => self.drive_template(id, *quota).await,

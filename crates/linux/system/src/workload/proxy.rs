@@ -42,11 +42,13 @@ fn marks(member: &Member<'_>, request: Option<&Request>) -> Vec<String> {
     else {
         return Vec::new();
     };
-    let paths =
-        paths.iter().filter(|path| request.is_none_or(|it| it.frame.path().starts_with(*path)));
-    let header =
-        header.iter().filter(|name| request.is_none_or(|it| it.frame.header(name).is_some()));
-    let mark = |it| format!("{it} in `duplicate` of {}", member.group_name);
+    let paths = paths
+        .iter()
+        .filter(|path| request.is_none_or(|request| request.frame.path().starts_with(*path)));
+    let header = header
+        .iter()
+        .filter(|name| request.is_none_or(|request| request.frame.header(name).is_some()));
+    let mark = |entry| format!("{entry} in `duplicate` of {}", member.group_name);
     paths.chain(header).map(mark).collect()
 }
 
@@ -54,7 +56,7 @@ impl Run<'_> {
     /// Watches a client's requests, and repeats those that the case has chosen.
     pub(super) async fn repeat_requests<T>(&self, client: Option<u16>, turns: &Turns<'_>) -> T {
         let members = self.machines.members.iter();
-        let members: Vec<_> = members.filter(|it| it.group.duplicate.is_some()).collect();
+        let members: Vec<_> = members.filter(|member| member.group.duplicate.is_some()).collect();
         let Some(client) = client.filter(|_| !members.is_empty()) else {
             return std::future::pending().await;
         };
@@ -74,9 +76,10 @@ impl Run<'_> {
                 Some(sent) => sent,
                 None => self.driver.network().sent_by(client).await,
             };
-            let is_it =
-                |it: &&&Member<'_>| self.driver.network().address_of(it.id, to.port()) == to;
-            let Some(member) = members.iter().find(is_it) else { continue };
+            let is_target = |member: &&&Member<'_>| {
+                self.driver.network().address_of(member.id, to.port()) == to
+            };
+            let Some(member) = members.iter().find(is_target) else { continue };
             let requests = match connections.entry(stream).or_default().add(&bytes) {
                 Ok(requests) => requests,
                 Err(protocol) => {
@@ -127,7 +130,8 @@ impl Run<'_> {
 
     /// Chooses the machine that gets the copy of a call's request: any of the same group.
     fn copy_target(&self, first: &Member<'_>, call: u32) -> NodeId {
-        let group = self.machines.members.iter().filter(|it| it.group_name == first.group_name);
+        let group =
+            self.machines.members.iter().filter(|member| member.group_name == first.group_name);
         let group: Vec<NodeId> = group.map(|member| member.id).collect();
         group[mix(self.driver.seed().unwrap_or(0), call.into()) as usize % group.len()]
     }

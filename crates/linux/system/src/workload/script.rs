@@ -163,7 +163,7 @@ impl Run<'_> {
     /// Deploys a version to a machine, or to those of a group in turn, and waits for each.
     async fn roll_out(&self, name: &str, is_new: bool) -> Result<(), String> {
         let mut members: Vec<_> =
-            self.machines.members.iter().filter(|it| it.group_name == name).collect();
+            self.machines.members.iter().filter(|member| member.group_name == name).collect();
         if members.is_empty() {
             members.push(self.member(name)?);
         }
@@ -184,7 +184,8 @@ impl Run<'_> {
         let members = &self.machines.members;
         let names: Vec<_> = members.iter().map(|member| self.driver.name(member.id)).collect();
         let index = names.iter().position(|other| other == name);
-        let alias = || members.iter().find(|member| member.aliases.iter().any(|it| it == name));
+        let alias =
+            || members.iter().find(|member| member.aliases.iter().any(|alias| alias == name));
         let unknown = || format!("no machine {name:?}: expected one of {}", names.join(", "));
         index.map(|index| &members[index]).or_else(alias).ok_or_else(unknown)
     }

@@ -42,8 +42,10 @@ type Step<'a> = (&'a Member<'a>, &'a str);
 impl Run<'_> {
     fn steps(&self, phases: &[Phase]) -> Vec<Step<'_>> {
         let members = self.machines.members.iter();
-        let all = members.flat_map(|member| member.commands.iter().map(move |it| (member, &**it)));
-        all.filter(|(_, command)| phase(command).is_some_and(|it| phases.contains(&it))).collect()
+        let all = members
+            .flat_map(|member| member.commands.iter().map(move |command| (member, &**command)));
+        all.filter(|(_, command)| phase(command).is_some_and(|phase| phases.contains(&phase)))
+            .collect()
     }
 
     fn choose(&self, phases: &[Phase], random: u64) -> Option<Step<'_>> {
@@ -72,7 +74,7 @@ impl Run<'_> {
             .await_ready(member.id, is_set_up, "no machine has called `setup_complete`")
             .await;
         if let firsts @ [_, _, ..] = &self.steps(&[Phase::First])[..]
-            && firsts.iter().any(|it| it.1 != firsts[0].1)
+            && firsts.iter().any(|first| first.1 != firsts[0].1)
         {
             self.driver.services().vary_starts();
             firsts.iter().for_each(|step| {
@@ -81,7 +83,8 @@ impl Run<'_> {
         }
         // Cases may share this part of the run, so the choice must not depend on the case's seed.
         let mut random = [0; 8];
-        _ = std::fs::File::open("/dev/urandom").and_then(|mut it| it.read_exact(&mut random));
+        _ = std::fs::File::open("/dev/urandom")
+            .and_then(|mut source| source.read_exact(&mut random));
         if let Some(step) = self.choose(&[Phase::First], u64::from_le_bytes(random)) {
             self.within_limit(step.1, self.execute(step, None, None)).await;
         }
@@ -138,12 +141,12 @@ impl Run<'_> {
 
     /// Runs a command on its machine as one operation, and judges its exit status.
     async fn execute(&self, (member, name): Step<'_>, client: Option<u16>, turn: Option<Turn>) {
-        let template = self.workload.template.as_ref().map_or("", |it| it.get_ref());
+        let template = self.workload.template.as_ref().map_or("", |template| template.get_ref());
         let path = Path::new("/").join(DIRECTORY).join(template).join(name);
         let (driver, incarnation) = (self.driver, self.driver.machines().incarnation(member.id));
         let (operation, began) =
             (driver.calls().begin(client, turn, name.to_owned()), driver.now());
-        let is_last = phase(name).is_some_and(|it| LAST.contains(&it));
+        let is_last = phase(name).is_some_and(|phase| LAST.contains(&phase));
         let mut command = self.machines.contained(member, Command::new(path));
         command.envs(
             driver.services().follows_docker().then_some(("ANTITHESIS_STOP_FAULTS", STOP_FAULTS)),

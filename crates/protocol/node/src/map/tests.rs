@@ -34,8 +34,8 @@ fn a_map_is_what_a_tree_is() {
                 }
                 _ => {
                     assert_eq!(
-                        map.entry(key).and_modify(|it| *it /= 2).or_insert(value),
-                        tree.entry(key).and_modify(|it| *it /= 2).or_insert(value)
+                        map.entry(key).and_modify(|value| *value /= 2).or_insert(value),
+                        tree.entry(key).and_modify(|value| *value /= 2).or_insert(value)
                     );
                 }
             }

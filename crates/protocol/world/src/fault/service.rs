@@ -67,7 +67,8 @@ impl fmt::Display for AnyKind {
 /// Returns the first word that names no kind.
 pub fn parse_kinds(list: &str, default: Faults) -> Result<Faults, &str> {
     let mut kinds = Faults::NONE;
-    for name in list.split(',').map(str::trim).filter(|it| !it.is_empty() && list.trim() != "none")
+    for name in
+        list.split(',').map(str::trim).filter(|name| !name.is_empty() && list.trim() != "none")
     {
         kinds = match name {
             "default" => kinds.and(default),

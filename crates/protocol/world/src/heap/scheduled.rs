@@ -87,7 +87,11 @@ impl<N: Node> World<N> {
     /// Returns the decisions that were made through [`Control`].
     #[doc(hidden)]
     pub fn decisions(&self) -> Decisions {
-        let mut all = self.scheduled.as_ref().map(|it| it.decisions.clone()).unwrap_or_default();
+        let mut all = self
+            .scheduled
+            .as_ref()
+            .map(|scheduled| scheduled.decisions.clone())
+            .unwrap_or_default();
         all.faults.extend_from_slice(&self.env.plan.faults);
         all
     }

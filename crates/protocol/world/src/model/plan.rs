@@ -120,7 +120,10 @@ impl Plan {
     /// Adds `count` to the number of matching effects that a fault has seen. This accounts for
     /// effects that happened before the fault was added to the plan.
     pub(crate) fn skip_effects(&mut self, fault: usize, count: u32) {
-        self.armed.iter_mut().filter(|it| it.fault == fault).for_each(|it| it.seen += count);
+        self.armed
+            .iter_mut()
+            .filter(|armed| armed.fault == fault)
+            .for_each(|armed| armed.seen += count);
     }
 
     /// Returns whether the plan has no faults.

@@ -162,7 +162,9 @@ impl Progress {
     /// Returns whether a case before this index has failed with the same signature.
     pub(super) fn has_earlier(&self, anomaly: &Anomaly, index: u64) -> bool {
         let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        found.iter().any(|it| it.index < index && it.anomaly.signature() == anomaly.signature())
+        found.iter().any(|earlier| {
+            earlier.index < index && earlier.anomaly.signature() == anomaly.signature()
+        })
     }
 
     pub(super) fn add_finding(&self, finding: Option<&Finding>) {

@@ -218,7 +218,8 @@ impl Stats {
 
     /// Returns whether a case has failed in a way that `budget` does not ignore.
     pub(super) fn has_failure(&self, budget: &Budget) -> bool {
-        self.broken.is_some() || self.findings.values().any(|it| !budget.excepts(&it.anomaly))
+        self.broken.is_some()
+            || self.findings.values().any(|finding| !budget.excepts(&finding.anomaly))
     }
 
     pub(super) fn report(
@@ -231,11 +232,14 @@ impl Stats {
         let shape = scenario.shape();
         let (vacuous, late) = (self.vacuous(&shape, budget), self.late());
         let unused = self.unused_kinds();
-        let ignored = self.findings.iter().filter(|(key, it)| **key == group(&it.anomaly, true));
+        let ignored =
+            self.findings.iter().filter(|(key, finding)| **key == group(&finding.anomaly, true));
         let ignored: Vec<u64> = ignored.map(|(_, finding)| finding.index).collect();
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
         findings.sort_dyn_by_key(|finding| (Rank::of(&finding.anomaly), finding.index));
-        let known = |it: &mut Finding| ignored.contains(&it.index) || budget.excepts(&it.anomaly);
+        let known = |finding: &mut Finding| {
+            ignored.contains(&finding.index) || budget.excepts(&finding.anomaly)
+        };
         let known = findings.extract_if(.., known).collect();
         let mut marks: BTreeMap<String, u64> =
             shape.marks.iter().map(|mark| ((*mark).to_owned(), 0)).collect();

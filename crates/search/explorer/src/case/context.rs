@@ -92,7 +92,7 @@ impl Context {
         // A run that halted reports no files at all, which does not mean that they are missing.
         let has_files = self.inputs.keys().any(|input| input.starts_with('/'));
         let unread =
-            saved.inputs.keys().filter(move |it| has_files && !self.inputs.contains_key(*it));
+            saved.inputs.keys().filter(move |name| has_files && !self.inputs.contains_key(*name));
         let missing = unread.map(|input| match input.starts_with(VARIABLE) {
             true => (input, "was set when the case was saved, and is not now"),
             false => (input, "is missing, or no longer read"),

@@ -146,7 +146,7 @@ impl<'a> Runner<'a> {
     /// Like [`Runner::judge`], for a case that a campaign counts. Unless `is_cold`, it may start
     /// from a snapshot.
     pub(crate) fn judge_for_search(&self, case: &AnyCase, is_cold: bool) -> Judged {
-        match self.engine.and_then(|it| Some((it, self.text_for(&**it, case).ok()?))) {
+        match self.engine.and_then(|engine| Some((engine, self.text_for(&**engine, case).ok()?))) {
             Some((engine, text)) => engine.judge_for_search(&self.scenario, &text, is_cold),
             None => self.judge(case).into(),
         }

@@ -119,7 +119,7 @@ where
 {
     let check = |written: Value| match decode::<T>(written.clone()) {
         Ok(back) if same(value, &back) => Ok(written),
-        back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|it| it as _))),
+        back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|back| back as _))),
     };
     first_lossless(type_name::<T>(), &|sort| to_value(value, sort), &check)
 }
@@ -194,7 +194,9 @@ impl Style {
             Tree::Text(text) => text.into_owned().into(),
             Tree::Bytes(bytes) if self == Self::Plain => bytes.into(),
             Tree::Bytes(bytes) => marked(BYTES, bytes),
-            Tree::Seq(items) => Value::Array(items.into_iter().map(|it| self.write(it)).collect()),
+            Tree::Seq(items) => {
+                Value::Array(items.into_iter().map(|item| self.write(item)).collect())
+            }
             Tree::Map(entries) => self.write_map(entries),
         }
     }

@@ -83,7 +83,7 @@ impl Folder {
         if run.inside.why.is_some() || !std::fs::read_to_string(&page).is_ok_and(is_same) {
             write(&page, &run.html())?;
         }
-        let flags = history.map(|(flags, _)| flags.to_owned()).filter(|it| !it.is_empty());
+        let flags = history.map(|(flags, _)| flags.to_owned()).filter(|flags| !flags.is_empty());
         Ok(Self { path, flags, kept })
     }
 
@@ -92,7 +92,7 @@ impl Folder {
     pub fn describe(&self, shown: &str, program: &str) -> Vec<String> {
         let history = shell_words::quote(&format!("{shown}/history.jsonl")).into_owned();
         let check =
-            self.flags.iter().map(|it| format!("  history  {program} check {history} {it}"));
+            self.flags.iter().map(|flags| format!("  history  {program} check {history} {flags}"));
         let mut files = format!("  files    {shown}: the history, and each machine's log");
         if !self.kept.is_empty() {
             let named = self.kept.iter().take(MAX_NAMED_FILES).map(|path| path.to_string_lossy());
@@ -148,7 +148,7 @@ fn messages(run: &Run<'_>) -> String {
         Some(format!("{} {from} ─▶ {to} {text}\n", seconds(*at)))
     };
     let sends =
-        run.events.iter().filter(|it| matches!(it.what, EventKind::Send | EventKind::Reply));
+        run.events.iter().filter(|event| matches!(event.what, EventKind::Send | EventKind::Reply));
     html_report::printable(&sends.filter_map(line).collect::<String>()).into_owned()
 }
 
@@ -165,6 +165,6 @@ pub fn log(events: &[TraceEvent], node: usize) -> String {
         }
     };
     let text: String =
-        events.iter().filter(|it| it.node.index() == node).filter_map(line).collect();
+        events.iter().filter(|event| event.node.index() == node).filter_map(line).collect();
     html_report::printable(&text).into_owned()
 }

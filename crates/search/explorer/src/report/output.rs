@@ -92,7 +92,7 @@ pub fn error_line(Output { stdout, stderr, .. }: &Output) -> String {
     let mut lines = text.lines().filter(|line| line.starts_with(char::is_alphabetic)).rev();
     // These runtimes print their version, a note or a stack after the error.
     let is_trailer =
-        |line: &str| ["Node.js v", "note: run with"].iter().any(|it| line.starts_with(it));
+        |line: &str| ["Node.js v", "note: run with"].iter().any(|prefix| line.starts_with(prefix));
     let panic = lines.clone().find(|line| line.starts_with("panic: "));
     panic.or_else(|| lines.find(|line| !is_trailer(line))).unwrap_or_default().to_owned()
 }

@@ -98,7 +98,8 @@ pub fn has_test_program(package: &Path, name: &str) -> bool {
 /// Returns each saved case below `root` with its header. Cases of planted bugs and unreadable files
 /// are left out.
 pub fn headers(root: &Path) -> Vec<(PathBuf, repro::Header)> {
-    let paths = repro::below(root).into_iter().filter(|it| !it.starts_with(root.join("mutants")));
+    let paths =
+        repro::below(root).into_iter().filter(|path| !path.starts_with(root.join("mutants")));
     let header = |path: &Path| repro::header(path, &repro::read(path).ok()?).ok();
     paths.filter_map(|path| header(&path).map(|header| (path, header))).collect()
 }

@@ -111,7 +111,7 @@ impl Why {
     #[doc(hidden)]
     pub fn certainty(&self) -> Vec<String> {
         let Some(Turning { before, after }) = self.turning else {
-            let always = self.futures.iter().all(|it| it.failed == it.tried);
+            let always = self.futures.iter().all(|future| future.failed == future.tried);
             let line = "  certain  from the start: all continuations fail, with no generated fault";
             return Vec::from_iter((always && !self.futures.is_empty()).then(|| line.to_owned()));
         };
@@ -135,7 +135,7 @@ impl Why {
         if let Some(call) = past.iter().rfind(|event| event.what == EventKind::Invoke) {
             let ends = [EventKind::Ok, EventKind::Fail, EventKind::Info];
             let has_ended =
-                past.iter().any(|it| it.origin == call.origin && ends.contains(&it.what));
+                past.iter().any(|event| event.origin == call.origin && ends.contains(&event.what));
             let relation = if has_ended { "after the call " } else { "during the call" };
             let call = describe(call, &operation(&self.events, &call.text));
             lines.push(format!("             {relation}  {call}"));
@@ -147,6 +147,6 @@ impl Why {
 /// Returns the event of the last fault. That is its first one: the others are its damage.
 pub(crate) fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
     let last = events.iter().rfind(|event| event.what == EventKind::Fault)?;
-    let is_same = |it: &&TraceEvent| it.what == last.what && it.origin == last.origin;
+    let is_same = |event: &&TraceEvent| event.what == last.what && event.origin == last.origin;
     last.origin.and_then(|_| events.iter().find(is_same)).or(Some(last))
 }

@@ -61,7 +61,7 @@ struct Samples {
 impl From<Metric> for Samples {
     fn from(Metric { unit, histogram }: Metric) -> Self {
         let values = histogram.iter_recorded();
-        let values = values.map(|it| (it.value_iterated_to(), it.count_at_value()));
+        let values = values.map(|value| (value.value_iterated_to(), value.count_at_value()));
         Self { unit, values: values.collect() }
     }
 }
@@ -106,7 +106,8 @@ impl Metric {
     /// Returns the buckets as upper bounds with their counts. Each bound is twice the previous one.
     pub fn buckets(&self) -> Vec<(u64, u64)> {
         let buckets = self.histogram.iter_log(1, 2.0);
-        let buckets = buckets.map(|it| (it.value_iterated_to(), it.count_since_last_iteration()));
+        let buckets =
+            buckets.map(|bucket| (bucket.value_iterated_to(), bucket.count_since_last_iteration()));
         buckets.skip_while(|(_, count)| *count == 0).collect()
     }
 

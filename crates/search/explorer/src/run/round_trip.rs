@@ -92,7 +92,7 @@ fn report(what: &str, name: &str, loss: &FirstLoss, check: &dyn Fn() -> Result<(
 fn check<T: Data>(value: &T) -> Result<(), String> {
     match to_value(value, Sort::Nothing).and_then(from_value::<T>) {
         Ok(back) if back == *value || is_reordered(value, &back) => Ok(()),
-        back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|it| it as _))),
+        back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|back| back as _))),
     }
 }
 

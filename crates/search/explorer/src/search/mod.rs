@@ -110,7 +110,7 @@ impl<'a> Search<'a> {
         let mut first = scheduled
             .or_else(|| runner.has_snapshots().then(|| runner.judge_for_search(&case, false)));
         if let Some(failed) =
-            first.take_if(|it| it.outcome.verdict.anomaly().is_some_and(is_trusted))
+            first.take_if(|first| first.outcome.verdict.anomaly().is_some_and(is_trusted))
         {
             return (case, failed, Replay::Confirmed);
         }

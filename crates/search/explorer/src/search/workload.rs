@@ -30,7 +30,7 @@ impl Traits {
             let (value, after) = rest[start..].split_at(end.map_or(rest.len() - start, |n| n + 1));
             // A node's id, such as `n2`, is not a key.
             let is_node =
-                frame.strip_suffix('n').is_some_and(|it| !it.ends_with(char::is_alphabetic));
+                frame.strip_suffix('n').is_some_and(|start| !start.ends_with(char::is_alphabetic));
             if values == 0 && !is_node {
                 key = Some(campaign_of(value));
             }
@@ -122,7 +122,7 @@ impl Pool {
             return (unfitted_ops(space.scenario, calls, c), calls);
         }
         let variants = self.variants.iter().map(|(variant, _)| *variant);
-        let updates: Vec<u64> = variants.filter(|it| !self.reads.contains(it)).collect();
+        let updates: Vec<u64> = variants.filter(|variant| !self.reads.contains(variant)).collect();
         let one_key = c.below(4) != 0;
         if updates.is_empty() || c.below(4) == 0 {
             return (self.take(space, nodes, one_key, &vec![None; calls], c), calls);
@@ -156,7 +156,8 @@ impl Pool {
         let take = |variant: &Option<u64>| {
             let start = c.below(size as u64) as usize;
             let free = || (start..size).chain(0..start).filter(|at| !taken[*at]);
-            let has_variant = |at: &usize| variant.is_none_or(|it| self.ops[*at].1.variant == it);
+            let has_variant =
+                |at: &usize| variant.is_none_or(|variant| self.ops[*at].1.variant == variant);
             let has_key = |at: &usize| key.zip(self.ops[*at].1.key).is_none_or(|(a, b)| a == b);
             let at = (free().filter(has_variant).find(has_key))
                 .or_else(|| free().find(has_variant))

@@ -56,8 +56,8 @@ impl Shrinker<'_> {
 /// Returns the addresses of a run's messages. The first ones of each call and link come first, so
 /// that heartbeats do not crowd them out.
 fn messages(events: &[TraceEvent]) -> Vec<Address> {
-    let address = |it: &TraceEvent| {
-        Some(Address { from: it.node, to: it.peer?, origin: it.origin?, nth: it.nth })
+    let address = |event: &TraceEvent| {
+        Some(Address { from: event.node, to: event.peer?, origin: event.origin?, nth: event.nth })
     };
     let sends = events.iter().filter(|event| event.what == EventKind::Send);
     let mut addresses: Vec<_> = sends.filter_map(address).collect();

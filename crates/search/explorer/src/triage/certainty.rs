@@ -34,7 +34,8 @@ pub(super) fn bisect(
         return (Vec::new(), None);
     };
     // A run can branch only between two different times.
-    let mut times: Vec<u64> = [0].into_iter().chain(events.iter().map(|it| it.at + 1)).collect();
+    let mut times: Vec<u64> =
+        [0].into_iter().chain(events.iter().map(|event| event.at + 1)).collect();
     times.dedup();
     let run = |step: usize, seed: u32| {
         let verdict =
@@ -81,7 +82,7 @@ pub(super) fn describe_fault(
 ) -> String {
     let (fault, earlier) = (&events[index], &events[..index]);
     let name = |node: node::NodeId| names.get(node.index()).map_or("", String::as_str);
-    let peer = |event: &TraceEvent| event.peer.map(|it| format!(" to {}", name(it)));
+    let peer = |event: &TraceEvent| event.peer.map(|peer| format!(" to {}", name(peer)));
     let action = |event: &TraceEvent| {
         let verb = match event.what {
             EventKind::Send | EventKind::Reply => "sending ",
@@ -95,9 +96,10 @@ pub(super) fn describe_fault(
         let what = clip(what, 100);
         Some(format!("{verb}{what}{}{line}", peer(event).unwrap_or_default()))
     };
-    let own = earlier.iter().rev().take_while(|it| it.what != EventKind::Invoke);
-    let is_near = |it: &TraceEvent| !matches!(place, Place::At(_)) || it.at + AT_ONCE >= fault.at;
-    match (place, own.filter(|it| it.node == fault.node && is_near(it)).find_map(action)) {
+    let own = earlier.iter().rev().take_while(|event| event.what != EventKind::Invoke);
+    let is_near =
+        |event: &TraceEvent| !matches!(place, Place::At(_)) || event.at + AT_ONCE >= fault.at;
+    match (place, own.filter(|event| event.node == fault.node && is_near(event)).find_map(action)) {
         (Place::Message(_), _) => format!("{}{}", fault.text, peer(fault).unwrap_or_default()),
         (Place::Effect { edge: Edge::During, .. }, Some(action)) => {
             format!("{}, during or after {action}", fault.text)

@@ -77,7 +77,9 @@ impl Drafts {
         let mut stale = repro::below(&self.folder);
         stale.retain(|path| {
             let run = |text: String| replay(Runner::new(scenario, None), path, &text, false);
-            !repro::read(path).and_then(run).is_ok_and(|it| it.replayed == Replayed::Reproduces)
+            !repro::read(path)
+                .and_then(run)
+                .is_ok_and(|result| result.replayed == Replayed::Reproduces)
         });
         self.despite(stale)
     }
@@ -88,7 +90,7 @@ impl Drafts {
         let runner = Runner::new(scenario, None);
         let is_outside = |path: &PathBuf| {
             let saved = repro::read(path).and_then(|text| repro::parse_any(scenario, path, &text));
-            saved.is_ok_and(|it| !runner.is_in_focus(&it.case, &runner.judge(&it.case)))
+            saved.is_ok_and(|saved| !runner.is_in_focus(&saved.case, &runner.judge(&saved.case)))
         };
         if budget.is_focused() {
             self.stale.extend(repro::below(&self.folder).into_iter().filter(is_outside));

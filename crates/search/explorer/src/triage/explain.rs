@@ -88,7 +88,8 @@ impl Probe<'_> {
             let invoked = start(origin).filter(|_| is_expensive).map(|at| events[at].text.clone());
             let op = invoked.unwrap_or_else(|| self.runner.scenario().op_text(&call.op));
             let what = format!("{client}: {}", operation(events, &op));
-            let is_last = self.case.calls[index + 1..].iter().all(|it| it.client != call.client);
+            let is_last =
+                self.case.calls[index + 1..].iter().all(|later| later.client != call.client);
             let without = match is_last || !self.runner.scenario().has_counted_calls() {
                 true => note(format!("without {what}"), fewer, origin),
                 false => Without::Impossible,
@@ -112,7 +113,7 @@ impl Probe<'_> {
             let (mut fewer, origin) = (self.case.clone(), Origin::Fault(id));
             self.runner.scenario().remove_own_fault(&mut fewer.nodes, id);
             let event = start(origin).map(|index| &events[index]);
-            let what = event.map_or(text, |it| format!("{}: {}", time(it.at), it.text));
+            let what = event.map_or(text, |event| format!("{}: {}", time(event.at), event.text));
             let without = note(format!("without {what}"), fewer, origin);
             parts.push((start(origin), Part { what, without }));
         }
@@ -145,11 +146,11 @@ impl Probe<'_> {
         let what = describe_with(kind, |node| self.name(node));
         match &fault.place {
             Place::Message(address) if !self.runner.sees_syscalls() => {
-                let is_it = |event: &&TraceEvent| {
+                let is_message = |event: &&TraceEvent| {
                     let at = (event.peer, event.node, event.origin, event.nth);
                     at == (Some(address.from), address.to, Some(address.origin), address.nth)
                 };
-                let message = events.iter().find(is_it).map_or("a message", |event| {
+                let message = events.iter().find(is_message).map_or("a message", |event| {
                     event.dropped().map_or(&*event.text, |(_, message)| message)
                 });
                 let (from, to) = (self.name(address.from), self.name(address.to));

@@ -28,8 +28,9 @@ pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<Strin
     let origin = repro::origin(text).filter(|_| repro.case == saved);
     let written = repro.map(|case| text::CaseFile::new(&case));
     let written = written.and_then(|repro| repro.on(runner.engine_name()).to_text());
-    let written = written
-        .map(|text| origin.map_or(text.clone(), |it| repro::with_origin(&text, &it)) + &tables);
+    let written = written.map(|text| {
+        origin.map_or(text.clone(), |origin| repro::with_origin(&text, &origin)) + &tables
+    });
     written.map_err(|reason| ReproError::Text { path: path.to_owned(), reason })
 }
 

@@ -111,12 +111,15 @@ fn search(
     key: &str,
     limit: usize,
 ) -> (usize, Option<(String, AnyCase, Traced)>) {
-    let fails = |outcome: &Outcome| outcome.verdict.anomaly().is_some_and(|it| repro.matches(it));
+    let fails =
+        |outcome: &Outcome| outcome.verdict.anomaly().is_some_and(|anomaly| repro.matches(anomaly));
     let (scenario, mut tried) = (runner.scenario(), 0);
     let neighbors = if limit > 0 { scenario.neighbors(&repro.case, run) } else { Vec::new() };
     let engine = runner.engine().filter(|_| !neighbors.is_empty());
     let mut passed = engine.as_ref().map_or(0, |engine| engine.passed_neighbors(key));
-    for (change, case) in neighbors.into_iter().filter(|it| scenario.can_run(&it.1)).take(limit) {
+    for (change, case) in
+        neighbors.into_iter().filter(|neighbor| scenario.can_run(&neighbor.1)).take(limit)
+    {
         tried += 1;
         if tried <= passed {
             continue;

@@ -57,7 +57,7 @@ impl Program<'_> {
         let source = Source::remote();
         let target = match source {
             None => {
-                target_directory().map_or_else(|| checkout().map(|it| it.join("target")), Ok)?
+                target_directory().map_or_else(|| checkout().map(|root| root.join("target")), Ok)?
             }
             Some(_) => cache().join(repro::id(&format!("{source:?}"))),
         };

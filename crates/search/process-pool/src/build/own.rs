@@ -38,7 +38,8 @@ impl OwnProgram {
             built_in.as_deref().and_then(Path::parent).map(Path::to_owned),
             std::env::current_dir().ok(),
         ];
-        let found = directories.iter().flatten().find_map(|it| find_target(it, &name));
+        let found =
+            directories.iter().flatten().find_map(|directory| find_target(directory, &name));
         let (package, is_example, target) = found.ok_or_else(|| {
             format!(
                 "cannot find the package of {name:?}: run it with `cargo run`, or in its \
@@ -50,7 +51,12 @@ impl OwnProgram {
         let recorded = Settings::of(&program);
         let words = |name, by: &[char]| {
             let text = std::env::var(name).ok()?;
-            Some(text.split(by).filter(|it| !it.is_empty()).map(str::to_owned).collect::<Vec<_>>())
+            Some(
+                text.split(by)
+                    .filter(|part| !part.is_empty())
+                    .map(str::to_owned)
+                    .collect::<Vec<_>>(),
+            )
         };
         if recorded.is_none() && !package.features.is_empty() && words(FEATURES, &[]).is_none() {
             return Err(format!(
@@ -93,7 +99,8 @@ impl OwnProgram {
         let directory = self.target.join("on-demand");
         let kept = directory.join(super::executable(&format!("{}-{id}", self.name)));
         let _lock = super::lock(&self.target, &directory)?;
-        let built = cargo::run(&mut cargo, progress)?.into_iter().find_map(|it| it.executable);
+        let built =
+            cargo::run(&mut cargo, progress)?.into_iter().find_map(|artifact| artifact.executable);
         let built = built.ok_or_else(|| Error::Failed(format!("cargo built no {}", self.name)))?;
         let stored =
             super::keep(built.as_std_path(), &kept).and_then(|()| super::evict(&directory));
@@ -107,9 +114,12 @@ fn find_target(directory: &Path, name: &str) -> Option<(Package, bool, PathBuf)>
     let metadata = MetadataCommand::new().current_dir(directory).no_deps().exec().ok()?;
     let mut packages = metadata.packages;
     // Several packages may have a program of this name.
-    packages.sort_by_key(|package| package.manifest_path.parent().is_none_or(|it| it != directory));
+    packages.sort_by_key(|package| {
+        package.manifest_path.parent().is_none_or(|parent| parent != directory)
+    });
     packages.into_iter().find_map(|package| {
-        let is_ours = |it: &&Target| it.name == name && (it.is_bin() || it.is_example());
+        let is_ours =
+            |target: &&Target| target.name == name && (target.is_bin() || target.is_example());
         let is_example = package.targets.iter().find(is_ours)?.is_example();
         Some((package, is_example, metadata.target_directory.clone().into()))
     })
@@ -147,7 +157,8 @@ mod tests {
             ]);
             cargo.env("CARGO_ENCODED_RUSTFLAGS", "--cfg=bug").env_remove("CARGO_BUILD_BUILD_DIR");
             let built = cargo::run(&mut cargo, &mut |_| {}).expect("it compiles");
-            let programs: Vec<_> = built.into_iter().filter_map(|it| it.executable).collect();
+            let programs: Vec<_> =
+                built.into_iter().filter_map(|artifact| artifact.executable).collect();
             assert_eq!(programs.len(), 2);
             for program in programs {
                 let found = Settings::of(program.as_std_path()).expect("cargo keeps a fingerprint");

@@ -66,7 +66,8 @@ impl Source {
         // A copy of the sources may lie, untracked, inside some other repository.
         git("ls-files --error-unmatch Cargo.toml")?;
         git("status --porcelain --untracked-files=no").filter(String::is_empty)?;
-        git("branch --remotes --contains HEAD --list origin/*").filter(|it| !it.is_empty())?;
+        git("branch --remotes --contains HEAD --list origin/*")
+            .filter(|branches| !branches.is_empty())?;
         let url = cargo_url(&git("remote get-url origin")?)?;
         Some(Self::Git(without_password(&url), Some(git("rev-parse HEAD")?)))
             .filter(|source| !source.is_local())
@@ -115,7 +116,8 @@ fn cargo_url(text: &str) -> Option<String> {
 
 /// Removes the credentials from an HTTP URL, because they must not end up in a manifest.
 fn without_password(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://").filter(|it| it.0.starts_with("http")) else {
+    let Some((scheme, rest)) = url.split_once("://").filter(|parts| parts.0.starts_with("http"))
+    else {
         return url.to_owned();
     };
     let host_starts =

@@ -17,7 +17,10 @@ use tribunal::prelude::{Outcome, Verdict};
 fn shell(script: &str) -> Command {
     let installed = || {
         let releases = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-        releases.map(|it| it.path().join("bin").display().to_string()).max().unwrap_or_default()
+        releases
+            .map(|release| release.path().join("bin").display().to_string())
+            .max()
+            .unwrap_or_default()
     };
     let first = std::env::var("SERVER_BIN").unwrap_or_else(|_| installed());
     let mut command = Command::new("sh");
@@ -32,10 +35,14 @@ fn keeps_inserts<Op, Ret>(
     inserted: impl Fn(&Op) -> Option<u32>,
     found: &[String],
 ) -> Verdict {
-    let found: BTreeSet<u32> = found.iter().map(|it| it.parse().expect("a number")).collect();
+    let found: BTreeSet<u32> = found.iter().map(|row| row.parse().expect("a number")).collect();
     let operations = history.operations();
-    let acknowledged = operations.iter().filter(|it| matches!(it.outcome, Outcome::Ok(_)));
-    match acknowledged.filter_map(|it| inserted(it.op)).find(|number| !found.contains(number)) {
+    let acknowledged =
+        operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_)));
+    match acknowledged
+        .filter_map(|operation| inserted(operation.op))
+        .find(|number| !found.contains(number))
+    {
         Some(number) => Verdict::violated("inserts", "lost", format!("{number} was acknowledged")),
         None => Verdict::Holds,
     }

@@ -53,9 +53,9 @@ async fn memcached(trial: Trial) {
         let is_whole = lines.last().is_some_and(|line| line == "END");
         if is_whole { Ok(lines.get(2).cloned()) } else { Err(Failure::Info(lines.join(" "))) }
     };
-    for it in trial.clients(3, || sequence(Just), set_and_get).await.operations() {
-        if let Outcome::Ok(Some(value)) = it.outcome {
-            assert_eq!(*value, format!("{:05}", it.op / 2));
+    for operation in trial.clients(3, || sequence(Just), set_and_get).await.operations() {
+        if let Outcome::Ok(Some(value)) = operation.outcome {
+            assert_eq!(*value, format!("{:05}", operation.op / 2));
         }
     }
 }

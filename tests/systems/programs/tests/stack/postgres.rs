@@ -106,7 +106,8 @@ async fn with_a_standby(trial: Trial) -> Verdict {
     let verdict = inserts(&trial, 0.9, &primary).await;
     // Once the standby has applied one more commit, it has applied all earlier ones.
     query_when_ready(primary.address(), "INSERT INTO numbers VALUES (-1)").await;
-    let [ours, theirs] = [primary, standby].map(|it| query_when_ready(it.address(), ALL_NUMBERS));
+    let [ours, theirs] =
+        [primary, standby].map(|server| query_when_ready(server.address(), ALL_NUMBERS));
     assert_eq!(ours.await, theirs.await, "the standby has the primary's rows");
     verdict
 }
@@ -140,7 +141,8 @@ async fn transact(
     const UPSERT: &str = "ON CONFLICT (k) DO UPDATE SET v = lists.v || ' ' || excluded.v";
     let all = async {
         connection.query("BEGIN ISOLATION LEVEL SERIALIZABLE").await?;
-        let is_slow = steps.iter().any(|it| matches!(it, ListOp::Append(_, n) if n / 10 % 2 == 0));
+        let is_slow =
+            steps.iter().any(|step| matches!(step, ListOp::Append(_, n) if n / 10 % 2 == 0));
         for (index, step) in steps.iter_mut().enumerate() {
             // Some transactions outlast several others.
             if is_slow && index == 1 {
@@ -212,7 +214,7 @@ async fn concurrent_index(trial: Trial) -> Verdict {
     start(&trial, "").await;
     let ops = || sequence(|_| prop_oneof![10 => (595..=600_u16).prop_map(Some), 1 => Just(None)]);
     let history = trial.clients(6, ops, keep_connection(connect, update_or_index)).await;
-    for build in history.operations().iter().filter(|it| it.op.is_none()) {
+    for build in history.operations().iter().filter(|operation| operation.op.is_none()) {
         if let Outcome::Ok(count) = build.outcome
             && count != &["600"]
         {

@@ -29,7 +29,8 @@ impl Connection {
             let mut body = vec![0; self.0.read_u32().await? as usize - 4];
             self.0.read_exact(&mut body).await?;
             let field = |code| {
-                let found = body.split(|byte| *byte == 0).find_map(|it| it.strip_prefix(&[code]));
+                let found =
+                    body.split(|byte| *byte == 0).find_map(|field| field.strip_prefix(&[code]));
                 String::from_utf8_lossy(found.unwrap_or_default()).into_owned()
             };
             match tag {

@@ -46,8 +46,12 @@ pub(super) fn refute(operations: &[Call<'_>]) -> Option<Decision> {
     for (place, operation) in (0..).zip(operations) {
         let Operation { invoked, completed, .. } = *operation;
         let (adds, element, completed) = match (operation.op, &operation.outcome) {
-            (MemberOp::Known(ListedSetOp::One(SetOp::Add(it))), _) => (true, it, completed),
-            (MemberOp::Known(ListedSetOp::One(SetOp::Remove(it))), _) => (false, it, completed),
+            (MemberOp::Known(ListedSetOp::One(SetOp::Add(element))), _) => {
+                (true, element, completed)
+            }
+            (MemberOp::Known(ListedSetOp::One(SetOp::Remove(element))), _) => {
+                (false, element, completed)
+            }
             (MemberOp::Token(adds, element), _) => (*adds, element.as_ref()?, usize::MAX),
             (_, Outcome::Ok(ListedSetRet::Members(seen))) => {
                 reads.push((place, operation, seen));
@@ -82,7 +86,8 @@ pub(super) fn refute(operations: &[Call<'_>]) -> Option<Decision> {
                 return conflict(vec![life.removed.1, place], reason);
             }
         }
-        present.extend(std::iter::from_fn(|| coming.next_if(|it| it.1.added.0 < read.invoked)));
+        present
+            .extend(std::iter::from_fn(|| coming.next_if(|entry| entry.1.added.0 < read.invoked)));
         present.retain(|(_, life)| read.invoked < life.removing);
         let mut kept = present.iter().filter(|(_, life)| read.completed < life.removing);
         if let Some((element, life)) = kept.find(|(element, _)| !seen.contains(**element)) {

@@ -167,6 +167,6 @@ fn collect(value: &Value<'_>, found: &mut dyn FnMut(Scalar)) {
     found(value.canonical());
     for element in value.elements().unwrap_or_default() {
         found(element.canonical());
-        element.elements().unwrap_or_default().iter().for_each(|it| found(it.canonical()));
+        element.elements().unwrap_or_default().iter().for_each(|item| found(item.canonical()));
     }
 }

@@ -67,7 +67,9 @@ fn index(level: Level) -> usize {
 /// Returns `level` and the stronger levels whose search can prove it.
 fn at_least(level: Level) -> impl Iterator<Item = Level> {
     let own = SEARCHED[index(level)];
-    [own].into_iter().chain(SEARCHED.into_iter().filter(move |it| *it != own && it.implies(own)))
+    [own]
+        .into_iter()
+        .chain(SEARCHED.into_iter().filter(move |level| *level != own && level.implies(own)))
 }
 
 impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
@@ -137,7 +139,8 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         if let Some(found) = self.quick_order(level) {
             return found;
         }
-        let weaker = SEARCHED.into_iter().rev().filter(|it| *it != own && own.implies(*it));
+        let weaker =
+            SEARCHED.into_iter().rev().filter(|level| *level != own && own.implies(*level));
         let mut solutions = at_least(level).chain(weaker).map(|other| (other, self.full(other)));
         let decides = |(other, solution): &(Level, &Solution)| match solution.holds() {
             Some(true) => other.implies(own),
@@ -206,8 +209,10 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         let Self { table, facts, memory, .. } = self;
         let check = |guarantee| weak::check(table, facts, guarantee, *memory, &crate::by_call);
         let find = || {
-            let verdict =
-                Guarantee::ALL.into_iter().filter_map(check).find(|it| it.is_violated())?;
+            let verdict = Guarantee::ALL
+                .into_iter()
+                .filter_map(check)
+                .find(|verdict| verdict.is_violated())?;
             Some(Witness {
                 phenomenon: Phenomenon::NoVersionOrder(Order::Session),
                 transactions: Vec::new(),
@@ -249,7 +254,7 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
     fn full(&self, level: Level) -> &Solution {
         let quick = self.quick(level);
         // The closure explains a violation better than the scheduler, if it is affordable.
-        if let Some(quick) = quick.filter(|it| it.holds() == Some(true) || !self.is_short()) {
+        if let Some(quick) = quick.filter(|quick| quick.holds() == Some(true) || !self.is_short()) {
             return quick;
         }
         let search = || self.solver(level, &self.ranks(), self.steps).run();
@@ -281,7 +286,8 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
     /// so they are scheduled only when a reader needs them.
     fn agenda(&self) -> Vec<u32> {
         let txns = 0..self.facts.txns();
-        let mut agenda: Vec<u32> = txns.filter(|it| self.facts.took_effect[*it as usize]).collect();
+        let mut agenda: Vec<u32> =
+            txns.filter(|txn| self.facts.took_effect[*txn as usize]).collect();
         agenda.sort_dyn_by_key(|txn| {
             let Txn { fate, completed, .. } = self.table.txns[*txn as usize];
             (fate != Fate::Committed, completed)
@@ -311,7 +317,8 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
             .flat_map(|isolation| Order::ALL.map(|order| Level { isolation, order }))
             .filter(|other| *other != level && level.implies(*other));
         let found = weaker.find_map(|other| Some((other, self.forced_cycle(other)?)));
-        let (level, derived) = found.as_ref().map_or((level, derived), |(it, edges)| (*it, edges));
+        let (level, derived) =
+            found.as_ref().map_or((level, derived), |(level, edges)| (*level, edges));
         let mut witness = self.witness(level, derived);
         let order = level.order;
         witness.phenomenon = match (level.isolation, witness.phenomenon) {

@@ -97,7 +97,7 @@ impl Solver<'_> {
                 || y.readers.iter().any(|reader| *reader != x.txn && before(x.txn, *reader))
         };
         let is_known = |x: &Writer, y: &Writer| {
-            let precedes = |it: &u32| *it == y.txn || band.reaches(start(*it), commit(y.txn));
+            let precedes = |txn: &u32| *txn == y.txn || band.reaches(start(*txn), commit(y.txn));
             before(x.txn, y.txn) && x.readers.iter().all(precedes)
         };
         let (mut pairs, mut distant, mut nearest) = (Vec::new(), Vec::new(), Vec::new());
@@ -111,14 +111,16 @@ impl Solver<'_> {
                     let (x, y) = (&writers[a], &writers[b]);
                     if is_forced(y, x) {
                         pairs.push((group, b, a));
-                    } else if !nearest.iter().any(|it| before(*it, y.txn)) && is_forced(x, y) {
+                    } else if !nearest.iter().any(|txn| before(*txn, y.txn)) && is_forced(x, y) {
                         nearest.push(y.txn);
                         pairs.extend((!is_known(x, y)).then_some((group, a, b)));
                     }
                 }
                 let Some(&next) = sorted.get(at + 1) else { continue };
-                let is_far = |it: &&u32| band.position(start(**it)) > position(next) + 32 * WORDS;
-                distant.extend(writers[a].readers.iter().filter(is_far).map(|it| (group, a, *it)));
+                let is_far = |txn: &&u32| band.position(start(**txn)) > position(next) + 32 * WORDS;
+                distant.extend(
+                    writers[a].readers.iter().filter(is_far).map(|reader| (group, a, *reader)),
+                );
             }
         }
         if distant.is_empty() {

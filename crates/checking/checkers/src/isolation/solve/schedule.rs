@@ -272,7 +272,7 @@ impl<'a> Scheduler<'a> {
             let count = if when == conflicts { count as usize } else { 0 };
             let rest = &self.versions[before as usize].writer.readers[count..];
             let waits = |reader: &u32| *reader != txn && !self.is_scheduled(shape.start(*reader));
-            let done = rest.iter().take_while(|it| self.is_scheduled(shape.start(**it))).count();
+            let done = rest.iter().take_while(|txn| self.is_scheduled(shape.start(**txn))).count();
             let reader = rest[done..].iter().copied().find(waits);
             self.read[before as usize] = ((count + done) as u32, conflicts);
             if let Some(reader) = reader {
@@ -321,7 +321,8 @@ impl<'a> Scheduler<'a> {
             Reason::Known | Reason::Decision(_) => None,
         });
         let refuted: Vec<Decision> = refuted.collect();
-        let opposite = |it: &Decision| Decision { before: it.after, after: it.before };
+        let opposite =
+            |decision: &Decision| Decision { before: decision.after, after: decision.before };
         let Solver { shape, kinds, known, .. } = *self.solver;
         let is_cyclic =
             |edges: &Vec<Edge>| Graph::new(shape, kinds, known, edges).order().is_none();

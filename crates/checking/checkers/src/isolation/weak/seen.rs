@@ -63,15 +63,15 @@ impl Sight {
         let mut numbers: FxHashMap<_, u32> = FxHashMap::default();
         // By key: the last transaction that wrote it before it read it.
         let mut own = vec![table::NONE; table.keys.len()];
-        for (txn, it) in table.txns.iter().enumerate().filter(|(txn, _)| facts.took_effect[*txn]) {
-            let process = *numbers.entry((it.actor, it.process)).or_insert_with(|| {
+        for (txn, row) in table.txns.iter().enumerate().filter(|(txn, _)| facts.took_effect[*txn]) {
+            let process = *numbers.entry((row.actor, row.process)).or_insert_with(|| {
                 sight.processes.push(Vec::new());
                 sight.processes.len() as u32 - 1
             });
             let all = &mut sight.processes[process as usize];
             all.push(txn as u32);
             sight.places[txn] = Place { process, nth: all.len() as u32 };
-            if it.fate == Fate::Committed {
+            if row.fate == Fate::Committed {
                 sight.reads[txn] = reads(table, facts, txn as u32, &mut own);
             }
         }

@@ -364,13 +364,13 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             let nth = rest.trailing_zeros() as usize;
             rest &= rest - 1;
             self.steps = self.steps.saturating_sub(1);
-            let Some(it) = &self.slots[nth] else { continue };
-            let after = match &it.after {
+            let Some(call) = &self.slots[nth] else { continue };
+            let after = match &call.after {
                 Some(after) => Some(after.clone()),
-                None => model.step(&config.state, it.op.borrow(), Some(it.ret.borrow())),
+                None => model.step(&config.state, call.op.borrow(), Some(call.ret.borrow())),
             };
             let Some(after) = after else { continue };
-            let number = it.number;
+            let number = call.number;
             let mut next = Configuration { state: after, ..*config };
             let bit = 1 << nth;
             next.linearized |= bit;
@@ -412,8 +412,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         while waiting != 0 {
             let bit = waiting & waiting.wrapping_neg();
             waiting ^= bit;
-            if let Some(it) = &self.slots[bit.trailing_zeros() as usize] {
-                useful.extend(it.suppliers.iter().map(|group| (*group, bit)));
+            if let Some(slot) = &self.slots[bit.trailing_zeros() as usize] {
+                useful.extend(slot.suppliers.iter().map(|group| (*group, bit)));
             }
         }
         if !self.others.is_empty() {
@@ -484,11 +484,13 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         while rest != 0 {
             let nth = rest.trailing_zeros() as usize;
             rest &= rest - 1;
-            let Some(it) = &self.slots[nth] else { continue };
+            let Some(slot) = &self.slots[nth] else { continue };
             self.steps = self.steps.saturating_sub(1);
-            let done = match &it.after {
+            let done = match &slot.after {
                 Some(after) => config.state == *after,
-                None => model.step(&config.state, it.op.borrow(), Some(it.ret.borrow())).is_some(),
+                None => {
+                    model.step(&config.state, slot.op.borrow(), Some(slot.ret.borrow())).is_some()
+                }
             };
             config.free |= if done { 1 << nth } else { 0 };
         }
@@ -501,9 +503,9 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         while rest != 0 {
             let nth = rest.trailing_zeros() as usize;
             rest &= rest - 1;
-            let Some(it) = &self.slots[nth] else { continue };
+            let Some(slot) = &self.slots[nth] else { continue };
             self.steps = self.steps.saturating_sub(1);
-            if model.step(&config.state, it.op.borrow(), Some(it.ret.borrow())).is_some() {
+            if model.step(&config.state, slot.op.borrow(), Some(slot.ret.borrow())).is_some() {
                 return true;
             }
         }

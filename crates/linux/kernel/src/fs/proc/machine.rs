@@ -88,7 +88,7 @@ const VARYING: &str = "/proc/mounts /proc/net/tcp /proc/net/tcp6 /proc/net/udp /
 pub(super) fn names_in(directory: &str) -> BTreeSet<&'static str> {
     let paths = FIXED.iter().map(|(path, _)| *path).chain(VARYING.split(' '));
     paths
-        .filter_map(|it| it.strip_prefix(directory)?.strip_prefix('/')?.split('/').next())
+        .filter_map(|path| path.strip_prefix(directory)?.strip_prefix('/')?.split('/').next())
         .collect()
 }
 
@@ -106,14 +106,15 @@ fn uuid(mut rng: Rng) -> Node {
 
 /// Formats an address as `/proc/net/tcp` does: in words of the processor's byte order.
 fn hex_address(address: Option<SocketAddr>, is_v6: bool) -> String {
-    let bytes = match address.map(|it| it.ip()) {
+    let bytes = match address.map(|address| address.ip()) {
         Some(IpAddr::V6(ip)) if is_v6 => ip.octets().to_vec(),
         Some(IpAddr::V4(ip)) if is_v6 => ip.to_ipv6_mapped().octets().to_vec(),
         Some(IpAddr::V4(ip)) => ip.octets().to_vec(),
         _ => vec![0; if is_v6 { 16 } else { 4 }],
     };
-    let digits = bytes.chunks(4).flat_map(|word| word.iter().rev()).map(|it| format!("{it:02X}"));
-    format!("{}:{:04X}", digits.collect::<String>(), address.map_or(0, |it| it.port()))
+    let digits =
+        bytes.chunks(4).flat_map(|word| word.iter().rev()).map(|byte| format!("{byte:02X}"));
+    format!("{}:{:04X}", digits.collect::<String>(), address.map_or(0, |address| address.port()))
 }
 
 impl Kernel {
@@ -155,7 +156,10 @@ impl Kernel {
         let mut mounts = vec![("0:3".to_owned(), "/dev/root", "ext4", "/".to_owned())];
         mounts.extend(system.map(|(kind, path)| ("0:2".into(), kind, kind, path.into())));
         let container = self.container();
-        for (path, inode) in container.iter().flat_map(|it| &it.mounts).filter(|it| it.0 != "/dev")
+        for (path, inode) in container
+            .iter()
+            .flat_map(|container| &container.mounts)
+            .filter(|mount| mount.0 != "/dev")
         {
             let (inode, path) = (&self.fs[*inode], path.replace(' ', "\\040"));
             let (source, kind) = if inode.mount == Mount::System {
@@ -195,7 +199,7 @@ impl Kernel {
              timeout inode\n"
                 .to_owned(),
         ];
-        let inet = |it| if let Address::Inet(address) = it { Some(address) } else { None };
+        let inet = |any| if let Address::Inet(address) = any { Some(address) } else { None };
         for (socket, inode) in self.open_sockets(here) {
             let peer = self.net.peer_address(socket).ok().and_then(inet);
             let state = match socket {
@@ -206,8 +210,8 @@ impl Kernel {
                 }
                 _ => continue,
             };
-            let [local, peer] =
-                [inet(self.net.local_address(socket)), peer].map(|it| hex_address(it, is_v6));
+            let [local, peer] = [inet(self.net.local_address(socket)), peer]
+                .map(|address| hex_address(address, is_v6));
             let (slot, unread) = (rows.len() - 1, self.net.unread(socket).unwrap_or(0));
             rows.push(format!(
                 "{slot:4}: {local} {peer} {state:02X} 00000000:{unread:08X} 00:00000000 00000000  \

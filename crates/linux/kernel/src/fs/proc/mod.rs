@@ -38,9 +38,9 @@ impl Kernel {
         let pid =
             id.map(|id| pids.child_of_init().filter(|_| id == INIT).unwrap_or(pids.global(id)));
         let of = pid.map(|pid| self.credentials_of(pid));
-        of.map_or_else(Ownership::default, |it| Ownership {
-            user: it.user.effective,
-            group: it.group.effective,
+        of.map_or_else(Ownership::default, |credentials| Ownership {
+            user: credentials.user.effective,
+            group: credentials.group.effective,
         })
     }
 
@@ -59,12 +59,13 @@ impl Kernel {
             ["proc", id, ref rest @ ..] if id.starts_with(|c: char| c.is_ascii_digit()) => {
                 let id = self.machines[here.0].pids.global(id.parse().ok()?);
                 let is_process =
-                    self.programs.processes.get(&id).is_some_and(|it| it.machine == here);
+                    self.programs.processes.get(&id).is_some_and(|process| process.machine == here);
                 let thread = || self.programs.find(self.find_thread(here, id)?);
                 self.process_entry(if is_process { id } else { thread()?.pid }, None, rest)
             }
             ["proc"] => {
-                let own = self.programs.processes.iter().filter(|(_, it)| it.machine == here);
+                let own =
+                    self.programs.processes.iter().filter(|(_, process)| process.machine == here);
                 let names = machine::names_in(path).into_iter().chain(["self", "thread-self"]);
                 let ids = own.map(|(pid, _)| local_pid(*pid).to_string());
                 Some(directory(names.chain(child.map(|_| "1")).map(str::to_owned).chain(ids)))

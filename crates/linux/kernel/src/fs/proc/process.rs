@@ -29,7 +29,8 @@ fn limits(process: &Process) -> Node {
         let unit = if unit.is_empty() { String::new() } else { format!("{unit:<10}") };
         format!("{name:<26}{soft:<21}{hard:<21}{unit}\n")
     };
-    let show = |it| if it == libc::RLIM_INFINITY { "unlimited".into() } else { format!("{it}") };
+    let show =
+        |limit| if limit == libc::RLIM_INFINITY { "unlimited".into() } else { format!("{limit}") };
     let names = LIMITS.split(',').filter_map(|pair| pair.split_once(':'));
     let rows = names.zip(process.resources.limits).map(|((name, unit), Limit { soft, hard })| {
         row(&format!("Max {name}"), &show(soft), &show(hard), unit)
@@ -41,7 +42,7 @@ fn limits(process: &Process) -> Node {
 fn describe_credentials(credentials: &Credentials) -> (String, String) {
     let Credentials { user, group, inheritable, permitted, effective, bounding, ambient, .. } =
         credentials;
-    let ids = |it: &Ids| format!("{}\t{}\t{}\t{}", it.real, it.effective, it.saved, it.file);
+    let ids = |ids: &Ids| format!("{}\t{}\t{}\t{}", ids.real, ids.effective, ids.saved, ids.file);
     let groups: Vec<_> = credentials.groups.iter().map(u32::to_string).collect();
     let users =
         format!("Uid:\t{}\nGid:\t{}\nGroups:\t{} \n", ids(user), ids(group), groups.join(" "));
@@ -63,14 +64,15 @@ impl Kernel {
         let process = self.programs.processes.get(&pid)?;
         let (here, image) = (process.machine, &process.image);
         let first = thread.or(process.threads.first().copied());
-        let tids = process.threads.iter().filter_map(|it| Some(self.programs.find(*it)?.tid));
+        let tids =
+            process.threads.iter().filter_map(|thread| Some(self.programs.find(*thread)?.tid));
         Some(match *path {
             [] => directory(ENTRIES.split(' ').chain(thread.is_none().then_some("task"))),
             ["task"] if thread.is_none() => directory(tids.map(local_pid)),
             ["task", tid, ref rest @ ..] if thread.is_none() => {
                 let thread =
                     self.find_thread(here, self.machines[here.0].pids.global(tid.parse().ok()?));
-                let thread = thread.filter(|it| process.threads.contains(it))?;
+                let thread = thread.filter(|thread| process.threads.contains(thread))?;
                 return self.process_entry(pid, Some(thread), rest);
             }
             ["stat"] => self.stat(pid, thread)?,
@@ -81,7 +83,8 @@ impl Kernel {
             ["fd" | "fdinfo"] => directory(self.descriptors.of_process(pid).map(|(fd, ..)| fd)),
             [kind @ ("fd" | "fdinfo"), fd] => {
                 let fd: i32 = fd.parse().ok()?;
-                let (_, id, cloexec) = self.descriptors.of_process(pid).find(|it| it.0 == fd)?;
+                let (_, id, cloexec) =
+                    self.descriptors.of_process(pid).find(|descriptor| descriptor.0 == fd)?;
                 let file = self.descriptors.file(id).ok()?;
                 let offset = if let Kind::Inode(handle) = file.kind { handle.offset } else { 0 };
                 let flags = file.flags | if cloexec { libc::O_CLOEXEC } else { 0 };
@@ -149,14 +152,15 @@ impl Kernel {
 
     /// Returns the name of a thread, or else that of its process.
     pub(in crate::fs) fn name(&self, process: &Process, thread: Option<ThreadId>) -> String {
-        let task =
-            thread.or(process.threads.first().copied()).and_then(|it| self.programs.find(it));
+        let task = thread
+            .or(process.threads.first().copied())
+            .and_then(|thread| self.programs.find(thread));
         let name = task.map_or(&process.last_name, |task| &task.name);
         String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default()).into()
     }
 
     fn state(&self, process: &Process, thread: Option<ThreadId>) -> &'static str {
-        match thread.map(|it| self.scheduler.threads[it].status) {
+        match thread.map(|thread| self.scheduler.threads[thread].status) {
             None => "Z (zombie)",
             Some(_) if process.is_stopped => "T (stopped)",
             Some(Status::Blocked) => "S (sleeping)",
@@ -168,13 +172,15 @@ impl Kernel {
         let process @ Process { parent, group, session, resources, .. } =
             self.programs.processes.get(&pid)?;
         let first = thread.or(process.threads.first().copied());
-        let id = thread.and_then(|it| self.programs.find(it)).map_or(pid, |task| task.tid);
+        let id = thread.and_then(|thread| self.programs.find(thread)).map_or(pid, |task| task.tid);
         let pids = self.machines[process.machine.0].pids;
-        let [id, parent, group, session] = [id, *parent, *group, *session].map(|it| pids.local(it));
+        let [id, parent, group, session] =
+            [id, *parent, *group, *session].map(|pid| pids.local(pid));
         let (name, state) = (self.name(process, thread), &self.state(process, first)[..1]);
-        let cpu = thread.map_or(resources.cpu, |it| self.scheduler.threads[it].cpu) / TICK;
+        let cpu = thread.map_or(resources.cpu, |thread| self.scheduler.threads[thread].cpu) / TICK;
         let (children, start) = (resources.children_cpu / TICK, process.started / TICK);
-        let attributes = first.map(|it| self.scheduler.threads[it].attributes).unwrap_or_default();
+        let attributes =
+            first.map(|thread| self.scheduler.threads[thread].attributes).unwrap_or_default();
         let (nice, core, threads) =
             (attributes.nice, attributes.core(), process.threads.len().max(1));
         let (priority, memory) = (20 + nice, first.map_or("0 0", |_| "268435456 4096"));
@@ -189,26 +195,28 @@ impl Kernel {
     fn status(&self, pid: Pid, thread: Option<ThreadId>) -> Option<Node> {
         let process = self.programs.processes.get(&pid)?;
         let first = thread.or(process.threads.first().copied());
-        let task = first.and_then(|it| self.programs.find(it));
+        let task = first.and_then(|thread| self.programs.find(thread));
         let id = task.filter(|_| thread.is_some()).map_or(pid, |task| task.tid);
         let (name, state) = (self.name(process, thread), self.state(process, first));
-        let umask = self.fs.settings.get(&pid).map_or(0o22, |it| it.umask);
+        let umask = self.fs.settings.get(&pid).map_or(0o22, |settings| settings.umask);
         let (users, capabilities) = describe_credentials(self.credentials_of(pid));
         let (pids, threads) = (self.machines[process.machine.0].pids, process.threads.len().max(1));
-        let [pid, id, parent] = [pid, id, process.parent].map(|it| pids.local(it));
+        let [pid, id, parent] = [pid, id, process.parent].map(|pid| pids.local(pid));
         let memory = first.map_or("", |_| {
             "VmPeak:\t  262144 kB\nVmSize:\t  262144 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\n\
              VmRSS:\t   16384 kB\nRssAnon:\t   16384 kB\nRssFile:\t       0 kB\n\
              RssShmem:\t       0 kB\nVmData:\t   16384 kB\nVmSwap:\t       0 kB\n"
         });
-        let [own, shared] = [task.map_or(&[][..], |it| &it.pending), &process.pending]
+        let [own, shared] = [task.map_or(&[][..], |task| &task.pending), &process.pending]
             .map(|queue| queue.iter().fold(0, |set, info| set | bit(info.signal)));
         let [ignored, caught] = [libc::SIG_IGN..=libc::SIG_IGN, 2..=usize::MAX].map(|handlers| {
-            let actions = process.actions.iter().filter(|(_, it)| handlers.contains(&it.handler));
+            let actions =
+                process.actions.iter().filter(|(_, action)| handlers.contains(&action.handler));
             actions.fold(0, |set, (signal, _)| set | bit(*signal))
         });
-        let blocked = first.map_or(0, |it| self.signals.mask(it));
-        let attributes = first.map(|it| self.scheduler.threads[it].attributes).unwrap_or_default();
+        let blocked = first.map_or(0, |thread| self.signals.mask(thread));
+        let attributes =
+            first.map(|thread| self.scheduler.threads[thread].attributes).unwrap_or_default();
         let (cores, confined) =
             (attributes.affinity, u8::from(process.resources.no_new_privileges));
         let list = ["", "0", "1", "0-1"][usize::from(cores)];

@@ -28,16 +28,16 @@ pub struct Closing {
 
 impl ConnectionFault {
     fn applies_to(&self, one: Id, other: Id) -> bool {
-        let is_it = |a, b| self.ends.0 == a && self.ends.1.is_none_or(|peer| peer == b);
+        let selects = |a, b| self.ends.0 == a && self.ends.1.is_none_or(|peer| peer == b);
         one != other
             && (self.hits_test || ![one, other].contains(&Id::TEST))
-            && (is_it(one, other) || is_it(other, one))
+            && (selects(one, other) || selects(other, one))
     }
 }
 
 impl Kernel {
-    /// Returns the connecting end of each established connection that `is_it` selects by its ends.
-    pub(crate) fn open_connections(&self, is_it: impl Fn(Id, Id) -> bool) -> Vec<usize> {
+    /// Returns the connecting end of each established connection whose ends `selects` accepts.
+    pub(crate) fn open_connections(&self, selects: impl Fn(Id, Id) -> bool) -> Vec<usize> {
         let mut sockets: Vec<usize> = self.net.connections.sockets.values().copied().collect();
         sockets.retain(|id| {
             let socket = &self.net.tcp[*id];
@@ -46,7 +46,7 @@ impl Kernel {
             };
             socket.state == State::Established
                 && !self.net.connections.broken.contains_key(&number)
-                && is_it(socket.common.machine, peer)
+                && selects(socket.common.machine, peer)
         });
         sockets.sort_unstable();
         sockets
@@ -64,7 +64,7 @@ impl Kernel {
             .connections
             .broken
             .get(&segment.flow.number)
-            .is_some_and(|it| *it != Breakage::Silence)
+            .is_some_and(|breakage| *breakage != Breakage::Silence)
     }
 
     pub(crate) fn arm_connection_fault(&mut self, mut fault: ConnectionFault) {
@@ -85,14 +85,14 @@ impl Kernel {
     fn take_connection_fault(
         &mut self,
         id: usize,
-        is_it: impl Fn(Phase) -> bool,
+        selects: impl Fn(Phase) -> bool,
     ) -> Option<ConnectionFault> {
         let socket = &self.net.tcp[id];
         let flow =
-            socket.flow.filter(|it| !self.net.connections.broken.contains_key(&it.number))?;
+            socket.flow.filter(|flow| !self.net.connections.broken.contains_key(&flow.number))?;
         let (here, peer) = (socket.common.machine, flow.peer?);
         let due = self.triggers.connections.extract_if(.., |fault| {
-            let counts = is_it(fault.phase) && fault.applies_to(here, peer);
+            let counts = selects(fault.phase) && fault.applies_to(here, peer);
             fault.nth = fault.nth.saturating_sub(counts.into());
             counts && fault.nth == 0
         });
@@ -111,7 +111,9 @@ impl Kernel {
         let (here, flow) = (self.net.tcp[id].common.machine, self.net.tcp[id].flow);
         let Some(flow @ Flow { peer: Some(peer), .. }) = flow else { return };
         let effect = self.triggers.effects.last_mut();
-        if let Some(effect) = effect.filter(|it| (it.at, it.machine) == (self.now, here)) {
+        if let Some(effect) =
+            effect.filter(|effect| (effect.at, effect.machine) == (self.now, here))
+        {
             effect.sent = (peer != here).then_some((peer, flow.stream(true)));
         }
 
@@ -145,12 +147,12 @@ impl Kernel {
     pub(super) fn before_send(&mut self, id: usize, len: usize) {
         self.note_send(id);
         let is_request = self.net.tcp[id].flow.is_some_and(|flow| flow.initiator);
-        let is_it = |phase| match phase {
+        let selects = |phase| match phase {
             Phase::Request => is_request,
             Phase::Reply { .. } => !is_request,
             Phase::Accepted | Phase::Open => false,
         };
-        let counted = self.take_connection_fault(id, is_it);
+        let counted = self.take_connection_fault(id, selects);
         let Some(fault) = self.triggers.at_send.take().or(counted) else { return };
         if is_request {
             return self.break_connection(id, &fault, " before a request arrives");
@@ -175,7 +177,7 @@ impl Kernel {
         let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
         let here = socket.common.machine;
         let other = self.net.connections.sockets.get(&(peer, flow.remote, flow.local));
-        let sent = [socket.sender.next, other.map_or(0, |it| self.net.tcp[*it].sender.next)];
+        let sent = [socket.sender.next, other.map_or(0, |other| self.net.tcp[*other].sender.next)];
         for (end, (from, flow)) in
             [(here, flow), (peer, flow.reversed(here))].into_iter().enumerate()
         {

@@ -56,7 +56,8 @@ impl Kernel {
             Closing,
         ];
         let (socket, network) = (&self.net.tcp[id], &self.config.network);
-        let state = (1..).zip(STATES).find(|(_, it)| *it == socket.state).map_or(0, |it| it.0);
+        let state =
+            (1..).zip(STATES).find(|(_, state)| *state == socket.state).map_or(0, |entry| entry.0);
         let round_trip = (network.fastest + network.slowest).as_micros() as u32;
         let info = match socket.state {
             Listen => Info {

@@ -47,8 +47,12 @@ impl Kernel {
         }
         let Some(listener) = self.find_listener(here, flow) else {
             let port = (here, flow.local.port());
-            let listens =
-                self.net.connections.listeners.get(&port).is_some_and(|it| !it.is_empty());
+            let listens = self
+                .net
+                .connections
+                .listeners
+                .get(&port)
+                .is_some_and(|listeners| !listeners.is_empty());
             if listens && flow.remote.ip() != flow.local.ip() && !flow.remote.ip().is_loopback() {
                 self.net.unreachable_listener.get_or_insert(port);
             }

@@ -206,7 +206,8 @@ impl Tcp {
 
     /// Returns `TCP_NOTSENT_LOWAT`, if it is set.
     fn unsent_limit(&self) -> Option<usize> {
-        Some(self.common.options.get(Opt::TCP_NOTSENT_LOWAT) as u32 as usize).filter(|it| *it > 0)
+        Some(self.common.options.get(Opt::TCP_NOTSENT_LOWAT) as u32 as usize)
+            .filter(|limit| *limit > 0)
     }
 
     fn buffer_room(&self) -> usize {

@@ -100,7 +100,7 @@ impl Kernel {
         socket.sender.next = end + u64::from(fin);
         let (from, to) = (socket.common.machine, socket.peer_machine());
         if let Some(to) = to.filter(|to| bytes.len() > 1 && !self.is_immediate(from, *to)) {
-            let mut rng = self.link_rng(from, to, self.net.tcp[id].flow.map(|it| it.number));
+            let mut rng = self.link_rng(from, to, self.net.tcp[id].flow.map(|flow| flow.number));
             if rng.below(SPLIT_ONE_IN) == 0 && !self.net.keeps_writes_whole {
                 let rest = bytes.split_off(1 + rng.below(bytes.len() as u64 - 1) as usize);
                 self.send_segment(id, Content::Data { sequence, bytes, fin: false });

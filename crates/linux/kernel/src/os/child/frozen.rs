@@ -84,19 +84,21 @@ impl Frozen {
         };
         let blame = |name: &str, error| io::Error::other(format!("{name}: {error}"));
         let name = "the test's process";
-        let own = special_areas(name, std::process::id() as usize).map_err(|it| blame(name, it))?;
+        let own =
+            special_areas(name, std::process::id() as usize).map_err(|error| blame(name, error))?;
         if own.iter().any(|area| !area.fork_advice.is_empty()) {
             return Err(io::Error::other("the test's process keeps some memory from its forks"));
         }
         let mut examine = |name: &str, threads: Vec<Arc<Thread>>| {
             let mut areas = special_areas(name, threads[0].id())?;
             areas.retain(|area| !(VDSO..=SHARED).contains(&area.addresses.start));
-            let threads = threads.into_iter().map(|it| it.thread_pointer().map(|tp| (it, tp)));
+            let threads =
+                threads.into_iter().map(|thread| thread.thread_pointer().map(|tp| (thread, tp)));
             Ok(Process { threads: threads.collect::<io::Result<_>>()?, areas })
         };
         let processes = processes
             .into_iter()
-            .map(|(name, threads)| examine(&name, threads).map_err(|it| blame(&name, it)))
+            .map(|(name, threads)| examine(&name, threads).map_err(|error| blame(&name, error)))
             .collect::<io::Result<_>>()?;
         Ok(Self { processes, own, files, pinned, size, largest })
     }

@@ -134,9 +134,8 @@ pub(super) fn describe(
             }),
             Type::Constant(names) => Some(lookup(names, value as i32)),
             Type::Flags(names) => Some(flags(names, value as i32)),
-            Type::SocketOption => {
-                Opt::find(arguments[index - 1] as i32, value as i32).map(|it| it.name().to_owned())
-            }
+            Type::SocketOption => Opt::find(arguments[index - 1] as i32, value as i32)
+                .map(|option| option.name().to_owned()),
             Type::Request => Some(ioctl_name(value as u32)),
         };
         decoded.unwrap_or_else(|| if value == 0 { "0".into() } else { format!("{value:#x}") })
@@ -154,7 +153,7 @@ pub(super) fn describe_result(value: i64) -> String {
 }
 
 pub(super) fn ioctl_name(request: u32) -> String {
-    let is_socket = constants::SOCKET_REQUESTS.iter().any(|it| it.0 == request as i32);
+    let is_socket = constants::SOCKET_REQUESTS.iter().any(|known| known.0 == request as i32);
     lookup(
         if is_socket { constants::SOCKET_REQUESTS } else { constants::IOCTL_REQUESTS },
         request as i32,
@@ -178,7 +177,7 @@ fn buffer(memory: &dyn Memory, start: Addr, len: usize) -> Option<String> {
 fn strings(memory: &dyn Memory, array: Addr) -> String {
     let string =
         |index| memory.string(memory.get(array.offset(index * size_of::<Addr>())).ok()?).ok();
-    let all: Vec<_> = (0..MAX_STRINGS).map_while(string).map(|it| quote(&it)).collect();
+    let all: Vec<_> = (0..MAX_STRINGS).map_while(string).map(|string| quote(&string)).collect();
     format!("[{}]", all.join(", "))
 }
 

@@ -162,7 +162,8 @@ fn acquire(call: &mut Call<'_>, lock: Lock, wait: bool) -> SysResult {
 
 fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
     let waiters = call.kernel.scheduler.waiters.iter();
-    let waiting: Vec<_> = waiters.filter(|it| it.0 == Channel::FileLock).map(|it| it.1).collect();
+    let waiting: Vec<_> =
+        waiters.filter(|waiter| waiter.0 == Channel::FileLock).map(|waiter| waiter.1).collect();
     if call.kernel.fs.locks.would_deadlock(&lock, &waiting) {
         return fail(libc::EDEADLK);
     }

@@ -27,7 +27,14 @@ fn pages(call: &Call<'_>, start: Addr, len: usize) -> SysResult<Range<usize>> {
 
 /// Returns the flags for the real `mmap`. Whether pages can be locked depends on the host's limits.
 pub(crate) fn host_flags(flags: i32) -> i32 {
-    flags & (MMAP.bits(|it| it == Decision::Modeled) | libc::MAP_TYPE) & !MAP_LOCKED
+    let modeled = MMAP.bits(|decision| decision == Decision::Modeled);
+    flags & (modeled | libc::MAP_TYPE) & !MAP_LOCKED
+}
+
+/// Returns whether `MAP_SHARED_VALIDATE` accepts these flags. `MAP_SHARED` ignores unknown ones.
+fn are_supported(flags: i32) -> bool {
+    let supported = MMAP.bits(|decision| !matches!(decision, Decision::Fails(_)));
+    flags & !supported == 0
 }
 
 pub(crate) fn mmap(
@@ -60,9 +67,7 @@ pub(crate) fn mmap(
             return fail(libc::EINVAL);
         }
         MAP_PRIVATE => false,
-        MAP_SHARED_VALIDATE if flags & !MMAP.bits(|it| !matches!(it, Decision::Fails(_))) != 0 => {
-            return fail(libc::EOPNOTSUPP);
-        }
+        MAP_SHARED_VALIDATE if !are_supported(flags) => return fail(libc::EOPNOTSUPP),
         MAP_SHARED | MAP_SHARED_VALIDATE => true,
         _ => return fail(libc::EINVAL),
     };
@@ -229,7 +234,7 @@ impl Call<'_> {
             .fs
             .maps
             .locked(self.kernel.pid(self.here))
-            .is_some_and(|it| it.overlaps(addresses))
+            .is_some_and(|locked| locked.overlaps(addresses))
     }
 
     pub(in crate::syscall) fn set_locked(&mut self, addresses: Range<usize>, is_locked: bool) {

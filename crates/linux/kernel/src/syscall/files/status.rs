@@ -384,7 +384,7 @@ pub(super) fn set_times(
     flags: i32,
 ) -> SysResult {
     let now = call.kernel.timestamp(call.here);
-    let is_touch = times.is_none_or(|times| times.iter().all(|it| it.nanos == libc::UTIME_NOW));
+    let is_touch = times.is_none_or(|times| times.iter().all(|time| time.nanos == libc::UTIME_NOW));
     let times = times.unwrap_or([now; 2]);
     if times.iter().all(|time| time.nanos == libc::UTIME_OMIT) {
         return Ok(0);

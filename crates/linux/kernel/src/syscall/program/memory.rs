@@ -27,7 +27,7 @@ pub(crate) fn mmap(
 }
 
 fn locks_new_maps(call: &mut Call<'_>) -> bool {
-    call.kernel.fs.maps.locked(call.kernel.pid(call.here)).is_some_and(|it| it.future)
+    call.kernel.fs.maps.locked(call.kernel.pid(call.here)).is_some_and(|locked| locked.future)
 }
 
 pub(crate) fn mremap(

@@ -95,7 +95,7 @@ pub(crate) fn execveat(
     if directory != libc::AT_FDCWD && !path.starts_with(b"/") {
         // A script's interpreter could not open this path once the descriptor is closed.
         let start = call.kernel.fs[inode].file().and_then(|file| file.read(0, 2));
-        if *call.kernel.descriptors.cloexec(directory)? && start.is_ok_and(|it| it == b"#!") {
+        if *call.kernel.descriptors.cloexec(directory)? && start.is_ok_and(|start| start == b"#!") {
             return fail(libc::ENOENT);
         }
         let separator = if path.is_empty() { "" } else { "/" };
@@ -161,8 +161,9 @@ fn wait(
     let changed = children.iter().find_map(|&(pid, status, unreported)| match status {
         Some(status) => has(libc::WEXITED).then_some((pid, status)),
         None => {
-            let option = |it| if libc::WIFSTOPPED(it) { libc::WSTOPPED } else { libc::WCONTINUED };
-            Some((pid, unreported.filter(|it| has(option(*it)))?))
+            let option =
+                |status| if libc::WIFSTOPPED(status) { libc::WSTOPPED } else { libc::WCONTINUED };
+            Some((pid, unreported.filter(|status| has(option(*status)))?))
         }
     });
     match changed {
@@ -282,7 +283,7 @@ pub(crate) fn getsid(call: &mut Call<'_>, pid: Pid) -> SysResult {
 pub(crate) fn setpgid(call: &mut Call<'_>, pid: Pid, group: Pid) -> SysResult {
     let (caller, session) = (call.pid(), call.process().session);
     let mut processes = call.kernel.programs.processes.values();
-    let exists = processes.any(|it| (it.group, it.session) == (group, session));
+    let exists = processes.any(|process| (process.group, process.session) == (group, session));
     let (id, (pid, process)) = (pid, find(call, pid)?);
     let group = if group == 0 { pid } else { group };
     match group {

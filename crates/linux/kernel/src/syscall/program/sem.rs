@@ -76,8 +76,8 @@ pub(crate) fn semtimedop(
     let timeout = call.memory.get_optional(timeout)?.map(Timespec::to_nanos).transpose()?;
     let (pid, thread, now) = (call.pid(), call.thread, call.kernel.timestamp(call.here).seconds);
     let gives_up = timeout == Some(0) || call.timed_out();
-    let set = find(call, id, operations.iter().any(|it| it.change != 0))?;
-    if operations.iter().any(|it| usize::from(it.index) >= set.semaphores.len()) {
+    let set = find(call, id, operations.iter().any(|operation| operation.change != 0))?;
+    if operations.iter().any(|operation| usize::from(operation.index) >= set.semaphores.len()) {
         return fail(libc::EFBIG);
     }
     if set.apply(pid, &operations, now)?.is_none() {
@@ -155,10 +155,12 @@ fn checked(value: i32, pid: i32) -> SysResult<Semaphore> {
 fn inspect(set: &Set, index: usize, command: i32) -> SysResult {
     let Some(semaphore) = set.semaphores.get(index) else { return fail(EINVAL) };
     let blocked = set.waiters.iter().filter_map(|(_, all)| set.first_blocked(all).ok()?);
-    let blocked = blocked.filter(|it| usize::from(it.index) == index);
+    let blocked = blocked.filter(|operation| usize::from(operation.index) == index);
     Ok(match command {
         libc::GETVAL => semaphore.value as usize,
         libc::GETPID => local_pid(semaphore.user) as usize,
-        _ => blocked.filter(|it| (it.change == 0) == (command == libc::GETZCNT)).count(),
+        _ => blocked
+            .filter(|operation| (operation.change == 0) == (command == libc::GETZCNT))
+            .count(),
     })
 }

@@ -65,7 +65,7 @@ pub(crate) fn shmat(call: &mut Call<'_>, id: i32, address: Addr, flags: i32) -> 
 pub(crate) fn shmdt(call: &mut Call<'_>, address: Addr) -> SysResult {
     let is_attachment = |map: &&Map| {
         let mut segments = call.kernel.programs.segments.iter();
-        map.addresses.start == address.0 && segments.any(|it| it.inode == map.inode)
+        map.addresses.start == address.0 && segments.any(|segment| segment.inode == map.inode)
     };
     let mut maps = call.kernel.maps_within(address.0..address.0.saturating_add(1));
     let len = maps.find(is_attachment).ok_or(Errno(libc::EINVAL))?.addresses.len();

@@ -57,12 +57,13 @@ pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
     let (sender, here) = (call.pid(), call.here);
     let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
     let id = call.process_of(id).unwrap_or(id);
-    let own = call.kernel.programs.processes.iter().filter(|(_, it)| it.machine == here);
-    let targets = own.filter(|(pid, it)| {
-        **pid == id || it.group == group || id == -1 && **pid != sender && !it.is_init
+    let own = call.kernel.programs.processes.iter().filter(|(_, process)| process.machine == here);
+    let targets = own.filter(|(pid, process)| {
+        **pid == id || process.group == group || id == -1 && **pid != sender && !process.is_init
     });
     let targets: Vec<Pid> = targets.map(|(pid, _)| *pid).collect();
-    let allowed: Vec<Pid> = targets.iter().copied().filter(|it| may_signal(call, *it)).collect();
+    let allowed: Vec<Pid> =
+        targets.iter().copied().filter(|target| may_signal(call, *target)).collect();
     match signal {
         _ if id == INIT => return fail(libc::EPERM),
         _ if targets.is_empty() => return fail(libc::ESRCH),
@@ -124,7 +125,7 @@ fn send_to_thread(call: &mut Call<'_>, pid: Pid, tid: Pid, info: Info) -> SysRes
         return fail(libc::EINVAL);
     }
     let thread = call.kernel.find_thread(call.here, tid);
-    let Some(thread) = thread.filter(|it| call.kernel.pid_of(*it) == pid) else {
+    let Some(thread) = thread.filter(|thread| call.kernel.pid_of(*thread) == pid) else {
         return fail(libc::ESRCH);
     };
     if check_signal(call, pid, info.signal)? {
@@ -151,7 +152,7 @@ pub(super) fn check_queue(call: &mut Call<'_>, pid: Pid) -> SysResult<()> {
         return Ok(());
     }
     let programs = &call.kernel.programs;
-    let own = programs.processes.iter().filter(|(_, it)| it.machine == call.here);
+    let own = programs.processes.iter().filter(|(_, process)| process.machine == call.here);
     let entries = own.map(|(pid, process)| {
         let pending = programs.pending_signals(*pid).filter(|info| info.code != libc::SI_TIMER);
         pending.count() + process.timers.range(0..).count()

@@ -194,7 +194,8 @@ impl Kernel {
         let (memory, here) =
             (&self.programs.memory(thread), self.scheduler.threads[thread].machine);
         // Some calls destroy their own arguments, so describe them first.
-        let traced = self.tracer(thread).map(|it| (it, describe(memory, number, arguments, None)));
+        let traced =
+            self.tracer(thread).map(|tracer| (tracer, describe(memory, number, arguments, None)));
         let was_blocked = pending.progress.restarted;
         let call =
             &mut Call { kernel: self, memory, thread, here, progress: &mut pending.progress };

@@ -36,7 +36,7 @@ impl Kernel {
     pub(super) fn tracer(&self, thread: ThreadId) -> Option<Tracer> {
         let name = &self.machines[self.scheduler.threads[thread].machine.0].name;
         let rest = name.strip_prefix(self.config.strace.as_deref()?)?;
-        let is_member = rest.strip_prefix('-').is_some_and(|it| it.parse::<u16>().is_ok());
+        let is_member = rest.strip_prefix('-').is_some_and(|number| number.parse::<u16>().is_ok());
         let (tid, micros) = (self.programs.find(thread)?.tid, self.now / 1000);
         let time = format!("{}.{:06}", micros / 1_000_000, micros % 1_000_000);
         let prefix = format!("{name} [pid {tid}] {time}");
@@ -58,7 +58,7 @@ impl Kernel {
             "getsockopt" | "setsockopt" => libc::ENOPROTOOPT,
             "socket" => libc::EAFNOSUPPORT,
             "ioctl" => libc::ENOTTY,
-            _ if ["open", "stat", "access"].iter().any(|it| name.contains(it)) => libc::ENOENT,
+            _ if ["open", "stat", "access"].iter().any(|part| name.contains(part)) => libc::ENOENT,
             _ => libc::EINVAL,
         };
         let (what, caller) = (if what.is_empty() { name } else { what }, self.name_task(thread));

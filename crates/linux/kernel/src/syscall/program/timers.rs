@@ -85,7 +85,7 @@ pub(crate) fn timer_create(call: &mut Call<'_>, clock: i32, event: Addr, to: Add
         call.memory.get_optional(event)?.unwrap_or(default);
     let info = Info { signal, code: libc::SI_TIMER, source: id as u64, value, ..Info::default() };
     let thread = call.kernel.find_thread(call.here, call.pids().global(thread));
-    let timer = match (notify, signal, thread.filter(|it| call.kernel.pid_of(*it) == pid)) {
+    let timer = match (notify, signal, thread.filter(|thread| call.kernel.pid_of(*thread) == pid)) {
         (libc::SIGEV_NONE, ..) => Timer::new(None, None, clock),
         (libc::SIGEV_SIGNAL | libc::SIGEV_THREAD, 1..=MAX_SIGNAL, _) => {
             Timer::new(Some(info), None, clock)

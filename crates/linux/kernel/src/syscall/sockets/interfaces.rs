@@ -119,9 +119,9 @@ pub(super) fn ioctl(call: &mut Call<'_>, request: u64, argument: Addr) -> SysRes
     }
     let asked: Request = call.memory.get(argument)?;
     let name = asked.name.split(|byte| *byte == 0).next();
-    let found = all.iter().find(|it| match request {
-        libc::SIOCGIFNAME => it.index == i32::decode(&asked.value[..4]),
-        _ => name == Some(it.name.as_bytes()),
+    let found = all.iter().find(|interface| match request {
+        libc::SIOCGIFNAME => interface.index == i32::decode(&asked.value[..4]),
+        _ => name == Some(interface.name.as_bytes()),
     });
     let Some(interface) = found else { return fail(libc::ENODEV) };
     call.memory.put(argument, &interface.answer(request, asked)?)?;
@@ -135,9 +135,10 @@ pub(super) fn neighbor(call: &mut Call<'_>, argument: Addr) -> SysResult {
         return fail(libc::EPFNOSUPPORT);
     }
     let ip = Ipv4Addr::from(<[u8; 4]>::decode(&asked.address[4..8]));
-    let is_neighbor = ip != call.machine().ip && call.kernel.machines.iter().any(|it| it.ip == ip);
+    let is_neighbor =
+        ip != call.machine().ip && call.kernel.machines.iter().any(|machine| machine.ip == ip);
     let (name, all) = (asked.device.split(|byte| *byte == 0).next(), Interface::all(ip));
-    match all.iter().find(|it| name == Some(it.name.as_bytes())) {
+    match all.iter().find(|interface| name == Some(interface.name.as_bytes())) {
         None => fail(libc::ENODEV),
         Some(interface) if is_neighbor && interface.address == ip => {
             let (kind, hardware) = interface.hardware();

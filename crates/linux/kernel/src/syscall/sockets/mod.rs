@@ -35,7 +35,7 @@ impl Credentials {
     fn of(kernel: &Kernel, pid: Pid, missing: i32) -> Self {
         let own = kernel.credentials_of(pid);
         let [uid, gid] =
-            [own.user, own.group].map(|it| if pid == 0 { missing } else { it.effective as i32 });
+            [own.user, own.group].map(|ids| if pid == 0 { missing } else { ids.effective as i32 });
         Self { pid: local_pid(pid), uid, gid }
     }
 }

@@ -44,13 +44,15 @@ pub(super) fn send(call: &mut Call<'_>, id: usize, mut bytes: &[u8]) -> SysResul
         });
         match result {
             Some(Ok(entries)) if is_dump => {
-                let parts = entries.iter().flat_map(|it| message(kind, libc::NLM_F_MULTI, it));
+                let parts =
+                    entries.iter().flat_map(|entry| message(kind, libc::NLM_F_MULTI, entry));
                 replies.extend((!entries.is_empty()).then(|| parts.collect()));
                 replies.push(message(libc::NLMSG_DONE, libc::NLM_F_MULTI, &[0; 4]));
             }
             Some(Ok(entries)) => {
-                replies
-                    .extend(entries.iter().map(|it| message(kind, 0, it)).chain(acknowledgement));
+                replies.extend(
+                    entries.iter().map(|entry| message(kind, 0, entry)).chain(acknowledgement),
+                );
             }
             Some(Err(Stop::Error(Errno(errno)))) => {
                 let quote = [&(-errno).to_ne_bytes(), &bytes[..header.len as usize]].concat();
@@ -102,8 +104,8 @@ fn find_link<'a>(all: &'a [Interface], body: &[u8]) -> Result<&'a Interface, Err
         rest = rest.get(4 + value.len().next_multiple_of(4)..).unwrap_or_default();
     }
     let found = match name {
-        _ if index > 0 => all.iter().find(|it| it.index == index),
-        Some(name) => all.iter().find(|it| it.name.as_bytes() == name),
+        _ if index > 0 => all.iter().find(|interface| interface.index == index),
+        Some(name) => all.iter().find(|interface| interface.name.as_bytes() == name),
         None => return fail(libc::EINVAL),
     };
     found.ok_or(Errno(libc::ENODEV))
@@ -124,19 +126,20 @@ fn label(kind: u16, interface: &Interface) -> Vec<u8> {
 }
 
 /// Encodes a `struct ifinfomsg` and its attributes.
-fn link(it: &Interface) -> Vec<u8> {
-    let (kind, address) = it.hardware();
-    let flags = it.flags() | libc::IFF_LOWER_UP;
-    let (state, broadcast) = match it.address.is_loopback() {
+fn link(interface: &Interface) -> Vec<u8> {
+    let (kind, address) = interface.hardware();
+    let flags = interface.flags() | libc::IFF_LOWER_UP;
+    let (state, broadcast) = match interface.address.is_loopback() {
         true => (libc::IF_OPER_UNKNOWN, [0; 6]),
         false => (libc::IF_OPER_UP, [0xff; 6]),
     };
     [
-        [&[0; 2][..], &encoded(&kind), &encoded(&it.index), &encoded(&flags), &[0; 4]].concat(),
-        label(libc::IFLA_IFNAME, it),
+        [&[0; 2][..], &encoded(&kind), &encoded(&interface.index), &encoded(&flags), &[0; 4]]
+            .concat(),
+        label(libc::IFLA_IFNAME, interface),
         attribute(libc::IFLA_TXQLEN, &encoded(&QUEUE_LEN)),
         attribute(libc::IFLA_OPERSTATE, &[state as u8]),
-        attribute(libc::IFLA_MTU, &encoded(&it.mtu())),
+        attribute(libc::IFLA_MTU, &encoded(&interface.mtu())),
         attribute(libc::IFLA_ADDRESS, &address),
         attribute(libc::IFLA_BROADCAST, &broadcast),
     ]
@@ -144,30 +147,33 @@ fn link(it: &Interface) -> Vec<u8> {
 }
 
 /// Encodes a `struct ifaddrmsg` and its attributes.
-fn address(it: &Interface) -> Vec<u8> {
-    let (scope, broadcast) = match it.address.is_loopback() {
+fn address(interface: &Interface) -> Vec<u8> {
+    let (scope, broadcast) = match interface.address.is_loopback() {
         true => (RT_SCOPE_HOST, Vec::new()),
-        false => (RT_SCOPE_UNIVERSE, attribute(libc::IFA_BROADCAST, &it.broadcast().octets())),
+        false => {
+            (RT_SCOPE_UNIVERSE, attribute(libc::IFA_BROADCAST, &interface.broadcast().octets()))
+        }
     };
     [
-        vec![AF_INET as u8, it.prefix_len(), PERMANENT, scope],
-        encoded(&it.index),
-        attribute(libc::IFA_ADDRESS, &it.address.octets()),
-        attribute(libc::IFA_LOCAL, &it.address.octets()),
+        vec![AF_INET as u8, interface.prefix_len(), PERMANENT, scope],
+        encoded(&interface.index),
+        attribute(libc::IFA_ADDRESS, &interface.address.octets()),
+        attribute(libc::IFA_LOCAL, &interface.address.octets()),
         broadcast,
-        label(libc::IFA_LABEL, it),
+        label(libc::IFA_LABEL, interface),
     ]
     .concat()
 }
 
-fn ipv6_loopback(it: &Interface) -> Vec<u8> {
+fn ipv6_loopback(interface: &Interface) -> Vec<u8> {
     let address = attribute(libc::IFA_ADDRESS, &Ipv6Addr::LOCALHOST.octets());
-    [vec![AF_INET6 as u8, 128, PERMANENT, RT_SCOPE_HOST], encoded(&it.index), address].concat()
+    [vec![AF_INET6 as u8, 128, PERMANENT, RT_SCOPE_HOST], encoded(&interface.index), address]
+        .concat()
 }
 
 /// Encodes a `struct rtmsg` and its attributes, for an interface's subnet or the default route.
-fn route(it: &Interface, prefix_len: u8) -> Vec<u8> {
-    let subnet = attribute(libc::RTA_DST, &(it.address & it.mask).octets());
+fn route(interface: &Interface, prefix_len: u8) -> Vec<u8> {
+    let subnet = attribute(libc::RTA_DST, &(interface.address & interface.mask).octets());
     [
         vec![AF_INET as u8, prefix_len, 0, 0],
         vec![
@@ -181,8 +187,8 @@ fn route(it: &Interface, prefix_len: u8) -> Vec<u8> {
             0,
         ],
         if prefix_len > 0 { subnet } else { Vec::new() },
-        attribute(libc::RTA_PREFSRC, &it.address.octets()),
-        attribute(libc::RTA_OIF, &encoded(&it.index)),
+        attribute(libc::RTA_PREFSRC, &interface.address.octets()),
+        attribute(libc::RTA_OIF, &encoded(&interface.index)),
     ]
     .concat()
 }

@@ -143,7 +143,11 @@ fn get_custom(call: &mut Call<'_>, open: Open, option: Opt) -> SysResult<Vec<u8>
             let requests =
                 [IP_PKTINFO, IP_RECVTTL, IP_RECVTOS, IPV6_2292PKTINFO, IPV6_2292HOPLIMIT];
             let v6_requests = [IPV6_RECVPKTINFO, IPV6_RECVHOPLIMIT, IPV6_RECVTCLASS];
-            return match requests.into_iter().chain(v6_requests).any(|it| options.is_set(it)) {
+            return match requests
+                .into_iter()
+                .chain(v6_requests)
+                .any(|option| options.is_set(option))
+            {
                 true => unsupported(format!("getsockopt({})", option.name())),
                 false => Ok(Vec::new()),
             };
@@ -211,8 +215,9 @@ pub(in crate::syscall) fn setsockopt(
 }
 
 fn set_custom(call: &mut Call<'_>, open: Open, option: Opt, value: Value) -> SysResult<()> {
-    let buffer_size =
-        |call: &Call<'_>| value.get::<u32>(call).map(|it| 2 * (it as usize).min(DEFAULT_BUFFER));
+    let buffer_size = |call: &Call<'_>| {
+        value.get::<u32>(call).map(|size| 2 * (size as usize).min(DEFAULT_BUFFER))
+    };
     match (option, open.socket) {
         (SO_RCVBUF, _) => {
             options(call, open).receive_buffer = Some(buffer_size(call)?.max(MIN_RECEIVE_BUFFER))

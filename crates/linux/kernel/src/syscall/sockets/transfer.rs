@@ -110,7 +110,7 @@ fn send_label(call: &Call<'_>, open: Open, payload: Payload<'_>, to: Option<&Add
         Some(Address::Inet(address)) => Some(address.ip().to_canonical()),
         _ => None,
     };
-    let name = match call.kernel.machines.iter().find(|it| Some(it.ip.into()) == peer) {
+    let name = match call.kernel.machines.iter().find(|machine| Some(machine.ip.into()) == peer) {
         Some(machine) => &machine.name,
         None if peer.is_some_and(|ip| ip.is_loopback()) => "localhost",
         None => "elsewhere",

@@ -106,7 +106,7 @@ fn a_named_pipe_connects_its_readers_and_writers() {
 fn seals_forbid_changes_to_a_memory_file() {
     compare(|_| {
         let [plain, file] =
-            [0, MFD_ALLOW_SEALING].map(|it| own(c!(memfd_create(c"a".as_ptr(), it))));
+            [0, MFD_ALLOW_SEALING].map(|flags| own(c!(memfd_create(c"a".as_ptr(), flags))));
         let (mut seen, fd) = (Vec::new(), file.as_raw_fd());
         let seal = |seals: i32| c!(fcntl(fd, F_ADD_SEALS, seals));
         let map = || {

@@ -113,7 +113,10 @@ fn exec_runs_programs_and_scripts() {
         let probe = "for fd in 8 9; do [ -e /proc/self/fd/$fd ] && echo $fd; done";
         see!(seen, kept, closed, run(Command::new("sh").args(["-c", probe])));
         let from_a_thread = || Command::new("sh").args(["-c", "exit 7"]).exec();
-        see!(seen, wait(spawn(|| scope(|it| it.spawn(from_a_thread).join().map_or(1, |_| 2)))));
+        see!(
+            seen,
+            wait(spawn(|| scope(|threads| threads.spawn(from_a_thread).join().map_or(1, |_| 2))))
+        );
         seen
     });
 }
@@ -186,7 +189,7 @@ fn names_limits_and_users() {
         let mut header = [0_u32; 2];
         see!(seen, c!(syscall(libc::SYS_capget, header.as_mut_ptr(), 0_usize)), header);
         see!(seen, c!(syscall(libc::SYS_capget, header.as_mut_ptr(), [0_u32; 6].as_mut_ptr())));
-        let localhost = "localhost:80".to_socket_addrs().unwrap().find(|it| it.is_ipv4());
+        let localhost = "localhost:80".to_socket_addrs().unwrap().find(|address| address.is_ipv4());
         see!(
             seen,
             localhost,

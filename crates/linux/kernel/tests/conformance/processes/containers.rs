@@ -28,7 +28,7 @@ fn chmod(path: &str, mode: u32) -> Option<i32> {
 fn own(starts: &[&str]) -> Vec<String> {
     let text = fs::read_to_string("/proc/self/status").unwrap();
     text.lines()
-        .filter(|line| starts.iter().any(|it| line.starts_with(it)))
+        .filter(|line| starts.iter().any(|start| line.starts_with(start)))
         .map(Into::into)
         .collect()
 }

@@ -147,7 +147,9 @@ fn other_processes_are_in_proc() {
         see!(seen, fs::read_link("/proc/self").unwrap().to_str() == Some(&own.to_string()));
         see!(
             seen,
-            fs::read_dir("/proc").unwrap().any(|it| it.unwrap().file_name() == *child.to_string())
+            fs::read_dir("/proc")
+                .unwrap()
+                .any(|entry| entry.unwrap().file_name() == *child.to_string())
         );
         see!(
             seen,
@@ -206,7 +208,7 @@ fn the_machine_is_described_in_proc() {
         see!(seen, read(boot) == read(boot), read(random) == read(random), read(boot).len());
         see!(seen, read("/sys/class/net/lo/mtu"), read("/proc/vmstat").contains("\npswpin "));
         for table in ["/proc/net/snmp", "/proc/net/netstat"] {
-            let widths: Vec<_> = read(table).lines().map(|it| it.split(' ').count()).collect();
+            let widths: Vec<_> = read(table).lines().map(|line| line.split(' ').count()).collect();
             see!(seen, widths.chunks(2).all(|pair| pair[0] == pair[1]));
         }
         see!(seen, read("/proc/net/route").lines().next().map(str::trim_end));

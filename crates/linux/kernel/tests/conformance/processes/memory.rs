@@ -114,7 +114,10 @@ fn maps_can_be_low_and_can_lose_their_data() {
         let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
         for len in [300 << 20, 300 << 20, 300 << 20, 300 << 20, 2 << 30] {
             let start = c!(mmap(null_mut(), len, PROT_READ, flags | libc::MAP_32BIT, -1, 0));
-            see!(seen, start.map(|it| (it >> 30, c!(munmap(it as *mut libc::c_void, len)))));
+            see!(
+                seen,
+                start.map(|address| (address >> 30, c!(munmap(address as *mut libc::c_void, len))))
+            );
         }
         see!(seen, map(flags | libc::MAP_GROWSDOWN, -1).swap(1, SeqCst));
         let fd = c!(memfd_create(c"name".as_ptr(), 0)).unwrap() as i32;

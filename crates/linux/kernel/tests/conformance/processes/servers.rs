@@ -21,10 +21,11 @@ fn a_segment_is_shared_and_outlives_its_removal() {
         let id = get(100, IPC_CREAT).unwrap() as i32;
         see!(seen, get(100, IPC_CREAT | IPC_EXCL), get(101, 0), get(0, 0) == Ok(id.into()));
         let status = || {
-            let mut it: libc::shmid_ds = zeroed();
-            let result = c!(shmctl(id, libc::IPC_STAT, &mut it));
-            result
-                .map(|_| (it.shm_segsz, it.shm_nattch, it.shm_perm.mode, it.shm_perm.__key == key))
+            let mut info: libc::shmid_ds = zeroed();
+            let result = c!(shmctl(id, libc::IPC_STAT, &mut info));
+            result.map(|_| {
+                (info.shm_segsz, info.shm_nattch, info.shm_perm.mode, info.shm_perm.__key == key)
+            })
         };
         let attach = || c!(shmat(id, null(), 0)).unwrap() as *mut u32;
         // SAFETY: the address is aligned, and is used only while it is attached.
@@ -47,8 +48,9 @@ fn a_signalfd_shows_the_signals_of_its_reader() {
         let take = || {
             let mut all: [libc::signalfd_siginfo; 3] = zeroed();
             let len = c!(read(fd, all.as_mut_ptr().cast(), size_of_val(&all)))? as usize;
-            let taken =
-                all[..len / 128].iter().map(|it| (it.ssi_signo, it.ssi_code, it.ssi_status));
+            let taken = all[..len / 128]
+                .iter()
+                .map(|info| (info.ssi_signo, info.ssi_code, info.ssi_status));
             Ok::<Vec<_>, i32>(taken.collect())
         };
         let epoll = c!(epoll_create1(0)).unwrap() as i32;
@@ -87,7 +89,8 @@ fn a_process_has_no_ambient_capabilities() {
         let ambient = |(command, capability): (i32, usize)| {
             c!(prctl(libc::PR_CAP_AMBIENT, command as usize, capability, 0_usize, 0_usize))
         };
-        let commands = [1, 2, 3, 4, 5].map(|it| [(it, 0), (it, 5), (it, 99)].map(ambient));
+        let commands =
+            [1, 2, 3, 4, 5].map(|command| [(command, 0), (command, 5), (command, 99)].map(ambient));
         (c!(prctl(libc::PR_GET_SECUREBITS)), c!(prctl(libc::PR_GET_KEEPCAPS)), commands)
     });
 }

@@ -82,7 +82,10 @@ fn blocked_signals_wait_and_merge() {
         let (queued, mut info, now) = (libc::SIGRTMIN(), zeroed::<siginfo_t>(), zeroed());
         [SIGUSR1, SIGUSR2, queued].into_iter().for_each(|signal| handle(signal, note, 0));
         block(&[SIGUSR1, SIGUSR2, queued]);
-        [queued, SIGUSR2, SIGUSR1].repeat(2).into_iter().for_each(|it| _ = c!(kill(own, it)));
+        [queued, SIGUSR2, SIGUSR1]
+            .repeat(2)
+            .into_iter()
+            .for_each(|signal| _ = c!(kill(own, signal)));
         see!(seen, handled(), c!(sigpending(&mut pending)), c!(sigismember(&pending, SIGUSR2)));
         see!(seen, block(&[]), handled(), block(&[SIGUSR1]));
         see!(seen, c!(raise(SIGUSR1)), c!(sigsuspend(&set(&[]))), handled());
@@ -214,7 +217,7 @@ fn timers_expire_and_repeat() {
 fn queued_signals_keep_their_order_and_their_values() {
     compare(|_| {
         let (mut seen, own, first) = (Vec::new(), std::process::id() as i32, libc::SIGRTMIN());
-        let value = |it: usize| libc::sigval { sival_ptr: it as _ };
+        let value = |number: usize| libc::sigval { sival_ptr: number as _ };
         block(&[SIGUSR1, first, first + 1]);
         for (index, signal) in [first + 1, first, SIGUSR1].repeat(2).into_iter().enumerate() {
             see!(seen, c!(sigqueue(own, signal, value(index))));

@@ -84,7 +84,7 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
         let mut usage: libc::rusage = zeroed();
         c!(getrusage(who, &mut usage)).unwrap();
         let times = [usage.ru_utime, usage.ru_stime];
-        times.map(|it| Duration::new(it.tv_sec as u64, it.tv_usec as u32 * 1000)).iter().sum()
+        times.map(|time| Duration::new(time.tv_sec as u64, time.tv_usec as u32 * 1000)).iter().sum()
     }
     fn compute(time: Duration) {
         let end = now(CLOCK_PROCESS_CPUTIME_ID) + time;

@@ -148,7 +148,7 @@ fn datagrams_carry_hop_limits_times_and_destinations() {
                     |at: usize| u64::from_ne_bytes(*control[0].2[at..].first_chunk().unwrap());
                 let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
                 see!(log: now - word(0) < 60, word(8) < per_second, control[2].2 == fd.name().0);
-                see!(log: control.iter().map(|it| (it.0, it.1)).collect::<Vec<_>>());
+                see!(log: control.iter().map(|message| (message.0, message.1)).collect::<Vec<_>>());
             }
         }
     });
@@ -158,7 +158,8 @@ fn datagrams_carry_hop_limits_times_and_destinations() {
 fn obsolete_control_messages_work() {
     compare(|log, _| {
         let fd = bound("::1", SOCK_DGRAM);
-        see!(log: [IPV6_2292PKTINFO, IPV6_2292HOPLIMIT].map(|it| fd.set(IPPROTO_IPV6, it, &[1])));
+        let old_options = [IPV6_2292PKTINFO, IPV6_2292HOPLIMIT];
+        see!(log: old_options.map(|option| fd.set(IPPROTO_IPV6, option, &[1])));
         see!(log: fd.send(b"x", Some(&fd.name()), &[(IPPROTO_IPV6, IPV6_2292HOPLIMIT, int(5))]));
         see!(log: fd.recv(1, 0));
     });

@@ -83,12 +83,16 @@ fn interfaces() -> Vec<(String, [u8; 4])> {
     // SAFETY: the list is valid until it is freed, and each address is as long as its family says.
     unsafe {
         assert_eq!(getifaddrs(&raw mut first), 0);
-        for it in std::iter::successors(first.as_ref(), |it| it.ifa_next.as_ref()) {
-            if it.ifa_addr.as_ref().is_some_and(|address| i32::from(address.sa_family) == AF_INET) {
-                let name = std::ffi::CStr::from_ptr(it.ifa_name).to_string_lossy().into_owned();
+        for entry in std::iter::successors(first.as_ref(), |entry| entry.ifa_next.as_ref()) {
+            if entry
+                .ifa_addr
+                .as_ref()
+                .is_some_and(|address| i32::from(address.sa_family) == AF_INET)
+            {
+                let name = std::ffi::CStr::from_ptr(entry.ifa_name).to_string_lossy().into_owned();
                 found.push((
                     name,
-                    (*it.ifa_addr.cast::<sockaddr_in>()).sin_addr.s_addr.to_ne_bytes(),
+                    (*entry.ifa_addr.cast::<sockaddr_in>()).sin_addr.s_addr.to_ne_bytes(),
                 ));
             }
         }

@@ -97,7 +97,7 @@ impl Lab {
             assert!(rules.iter().all(is_allowed), "{experiment} on {model} cites {rules:?}");
             all.entry(look(&loss)).and_modify(|known| *known = &*known & &rules).or_insert(rules);
         }
-        let swept = writeback.states(0, 1).losses.into_iter().map(|it| look(&Loss::Listed(it)));
+        let swept = writeback.states(0, 1).losses.into_iter().map(|lost| look(&Loss::Listed(lost)));
         States { all, swept: swept.collect(), complete: look(&nothing) }
     }
 }
@@ -131,7 +131,10 @@ fn the_model_and_the_manual_agree_with_real_file_systems() {
     for (&experiment, real) in &observed {
         let default = lab.states(experiment, DiskModel::Default);
         let posix = lab.states(experiment, DiskModel::Posix);
-        assert!(default.all.keys().all(|it| posix.all.contains_key(it)), "{experiment} on POSIX");
+        assert!(
+            default.all.keys().all(|state| posix.all.contains_key(state)),
+            "{experiment} on POSIX"
+        );
         if *real == [&default.complete[..]; 3] {
             assert_eq!(default.all.len(), 1, "{experiment} loses nothing: {:?}", default.all);
         }
@@ -163,7 +166,11 @@ fn the_model_and_the_manual_agree_with_real_file_systems() {
             continue;
         };
         let seen = real.map(|state| defaults[experiment][state].contains(&rule));
-        assert_eq!(seen, FILE_SYSTEMS.map(|it| rule.observed_on().contains(&it)), "{rule:?}");
+        assert_eq!(
+            seen,
+            FILE_SYSTEMS.map(|file_system| rule.observed_on().contains(&file_system)),
+            "{rule:?}"
+        );
         assert_eq!(cells, seen.map(|is_seen| if is_seen { "yes" } else { "no" }), "{rule:?}");
     }
 }

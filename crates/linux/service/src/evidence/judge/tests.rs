@@ -103,7 +103,7 @@ fn other_commands_neither_add_to_the_clients_successes_nor_cancel_them() {
         operation(Role::Final, "drain", true),
     ];
     let counts = [("drain", (1, 1)), ("read", (1, 1)), ("write", (1, 0))];
-    let expected = BTreeMap::from(counts.map(|(kind, it)| (kind.to_owned(), it)));
+    let expected = BTreeMap::from(counts.map(|(kind, count)| (kind.to_owned(), count)));
     assert_eq!(judge_all(&events.concat()).operations, expected);
 }
 
@@ -195,7 +195,8 @@ fn a_further_judged_success_takes_no_evidence_away() {
             assert!(before.is_empty() || !after.is_empty(), "{more:?}");
         }
         for (kind, (_, successes)) in after.operations {
-            let has_always_failed = before.operations.get(&kind).is_some_and(|it| it.1 == 0);
+            let has_always_failed =
+                before.operations.get(&kind).is_some_and(|counts| counts.1 == 0);
             assert!(successes > 0 || has_always_failed, "{more:?}");
         }
     });

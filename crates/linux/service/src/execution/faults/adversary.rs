@@ -429,10 +429,11 @@ impl Cluster for State {
             self.faults.injected_at.insert(fault, kernel::now());
             // The count of a node that this fault stops begins at its restart.
             let stopped = Some(kind.clone()).filter(|kind| STOPPING.has(kind.kind()));
-            let stopped = stopped.map(|mut kind| kind.nodes_mut().iter().map(|it| **it).collect());
+            let stopped =
+                stopped.map(|mut kind| kind.nodes_mut().iter().map(|node| **node).collect());
             let stopped: Vec<NodeId> = stopped.unwrap_or_default();
             self.note_injection(kind.kind(), &stopped, false);
-            for node in (0..self.size() as u16).map(NodeId).filter(|it| !stopped.contains(it)) {
+            for node in (0..self.size() as u16).map(NodeId).filter(|node| !stopped.contains(node)) {
                 self.arm(Some(origin), Some(node));
             }
             self.reach(origin, false);

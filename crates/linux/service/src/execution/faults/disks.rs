@@ -73,9 +73,9 @@ impl State {
         let choices = &case.nodes[node.index()].choices;
         match (&choices.lost, choices.loss_seed, usual) {
             (Some(lost), ..) => {
-                let now = lost.iter().filter(|it| Origin::Fault(it.fault) == cause);
-                let convert = |it: &LostWrite| {
-                    (it.file.clone(), Lost { write: it.write, sectors: it.sectors })
+                let now = lost.iter().filter(|lost| Origin::Fault(lost.fault) == cause);
+                let convert = |lost: &LostWrite| {
+                    (lost.file.clone(), Lost { write: lost.write, sectors: lost.sectors })
                 };
                 Loss::ByFile(now.map(convert).collect())
             }
@@ -98,7 +98,8 @@ impl State {
         self.catch_up();
         let mut counts = BTreeMap::<String, u32>::new();
         for write in writes {
-            let in_file = *counts.entry(write.path.clone()).and_modify(|it| *it += 1).or_default();
+            let in_file =
+                *counts.entry(write.path.clone()).and_modify(|count| *count += 1).or_default();
             let index = self.trace.events.len();
             let (kept, (text, path)) = (write.fate == Fate::Kept, write.describe());
             self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
@@ -111,14 +112,19 @@ impl State {
             if let Origin::Fault(fault) = cause {
                 let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
                 // A saved case must not contain a secret.
-                let file = Some(write.path.clone()).filter(|it| SECRETS.masked(it) == *it);
+                let file = Some(write.path.clone()).filter(|path| SECRETS.masked(path) == *path);
                 let write = if file.is_some() { in_file } else { write.index };
                 self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
             }
             // Evidence has a line of its own, because a story cuts long lines off.
             let mut evidence = Vec::new();
             for rule in write.rules() {
-                if !self.trace.lost.iter().any(|lost| lost.write.rules().any(|it| it == rule)) {
+                if !self
+                    .trace
+                    .lost
+                    .iter()
+                    .any(|lost| lost.write.rules().any(|listed| listed == rule))
+                {
                     evidence.push(self.trace.events.len());
                     let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
                     self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
@@ -130,9 +136,9 @@ impl State {
 
     /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
     pub(in crate::execution) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
-        let lost = self.trace.lost.iter().filter(|it| it.node == node && it.at <= before);
-        lost.map(|it| &it.write)
-            .any(|it| it.path == path || it.what.rsplit(' ').next() == Some(path))
+        let lost = self.trace.lost.iter().filter(|lost| lost.node == node && lost.at <= before);
+        lost.map(|lost| &lost.write)
+            .any(|write| write.path == path || write.what.rsplit(' ').next() == Some(path))
     }
 
     /// Fills in the details of the trace events for lost writes. Call this after the run.

@@ -64,15 +64,15 @@ impl State {
         // Preemptions are often all that goes wrong in a solo test, so `why` must remove them too.
         let are_cancelled = self.settings().solo && self.faults.has_branched;
         let own = choices.preempt.iter().filter(|own| own.client == client && !are_cancelled);
-        let convert = |it: &Preemption| kernel::Preemption {
-            incarnation: it.incarnation.saturating_sub(1),
-            thread: it.thread,
-            call: it.call,
-            after: it.after,
-            instruction: it.instruction.map(|Instruction { steps, atomic, address }| {
+        let convert = |preemption: &Preemption| kernel::Preemption {
+            incarnation: preemption.incarnation.saturating_sub(1),
+            thread: preemption.thread,
+            call: preemption.call,
+            after: preemption.after,
+            instruction: preemption.instruction.map(|Instruction { steps, atomic, address }| {
                 kernel::Instruction { steps, atomic, address }
             }),
-            delay: Duration::from_micros(it.delay_us),
+            delay: Duration::from_micros(preemption.delay_us),
         };
         let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
         let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };

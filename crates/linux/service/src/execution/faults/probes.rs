@@ -55,7 +55,7 @@ impl State {
     fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {
         let node = self.column(machine).filter(|_| !self.faults.are_over());
         let Some((case, node)) = self.case.as_ref().zip(node) else { return false };
-        let Some(choices) = case.nodes.get(node.index()).map(|it| &it.choices) else {
+        let Some(choices) = case.nodes.get(node.index()).map(|config| &config.choices) else {
             return false;
         };
         let calls = self.machines[node.index()].sites.entry(site.to_owned()).or_default();

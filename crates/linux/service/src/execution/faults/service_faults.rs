@@ -57,7 +57,7 @@ impl State {
     pub(in crate::execution) fn plan_service_faults(&mut self, call: Option<u32>) {
         let start = if call.is_some() { kernel::now() } else { 0 };
         for (_, ServiceFault { id, since_call, at, effect }) in self.service_faults() {
-            let anchor = self.case.as_ref().and_then(|it| anchors::find(it, Origin::Fault(id)));
+            let anchor = self.case.as_ref().and_then(|case| anchors::find(case, Origin::Fault(id)));
             match effect {
                 _ if since_call != call || anchor.is_some() => {}
                 Effect::EarlyCrash { .. } => {}
@@ -84,7 +84,7 @@ impl State {
 
     /// Arms the early crashes of a machine that is starting for the first time.
     pub(in crate::execution) fn plan_early_crashes(&mut self, node: NodeId) {
-        for (_, fault) in self.service_faults().into_iter().filter(|(it, _)| *it == node) {
+        for (_, fault) in self.service_faults().into_iter().filter(|(target, _)| *target == node) {
             let Effect::EarlyCrash { change: nth, .. } = fault.effect else { continue };
             if nth == 0 {
                 let at = kernel::now().saturating_add(nanos(fault.at));
@@ -203,7 +203,7 @@ impl State {
         at: u64,
         stops: Option<NodeId>,
     ) -> bool {
-        let Some(fault) = self.service.started.get_mut(&id).filter(|it| !it.has_hit) else {
+        let Some(fault) = self.service.started.get_mut(&id).filter(|fault| !fault.has_hit) else {
             return false;
         };
         fault.has_hit = true;
@@ -219,7 +219,7 @@ impl State {
             .service
             .started
             .values()
-            .any(|it| it.kind == ServiceKind::Upgrade && !it.is_scripted);
+            .any(|fault| fault.kind == ServiceKind::Upgrade && !fault.is_scripted);
         for (node, fault) in self.service_faults().into_iter().filter(|_| has_begun) {
             if let Effect::Deploy { is_new } = fault.effect {
                 self.queue_deployment(node, fault.id, is_new);
@@ -272,10 +272,13 @@ impl State {
         // A job mostly changes the disks of other machines, so only its time says how far it is.
         let (since, is_job) = (machine.started_at, machine.is_job_running.is_some());
         self.catch_up();
-        let own =
-            self.trace.events.iter().filter(|it| it.node == node && it.at >= since && !is_job);
+        let own = self
+            .trace
+            .events
+            .iter()
+            .filter(|event| event.node == node && event.at >= since && !is_job);
         let changes = own.filter(
-            |it| matches!(it.data, Some(EventData::Syscall(call)) if call != Syscall::Send),
+            |event| matches!(event.data, Some(EventData::Syscall(call)) if call != Syscall::Send),
         );
         let start = (Duration::from_nanos(kernel::now() - since), changes.count() as u32);
         let name = &self.names[node.index()].0;
@@ -305,7 +308,7 @@ impl State {
         let describe = |(node, fault): (_, ServiceFault)| fault.effect.describe(&self.name(node));
         faults
             .into_iter()
-            .map(|it| format!("the fault no longer occurs: {}", describe(it)))
+            .map(|fault| format!("the fault no longer occurs: {}", describe(fault)))
             .collect()
     }
 
@@ -317,14 +320,15 @@ impl State {
         failure: Option<&str>,
     ) {
         let (required, asked) = (self.options.available_kinds(), self.recovery.ending.take());
-        let failure = failure.filter(|_| asked.iter().all(|it| it.response != Response::Answered));
+        let failure = failure
+            .filter(|_| asked.iter().all(|exchange| exchange.response != Response::Answered));
         // With `available_during = "none"`, requests must be answered until the first fault.
         let has_requests = self.options.requests.is_some() && self.settings().revision >= 2;
         let is_set = !self.options.available_during.is_empty();
         let is_checked = !required.is_empty() || has_requests && is_set;
         let Some(case) = self.case.as_ref().filter(|_| is_checked) else { return };
         let kinds = self.service.injected.and(self.faults.plan.effects()).and(case.network.fates());
-        let is_disturbed = case.nodes.iter().any(|it| it.choices.slow)
+        let is_disturbed = case.nodes.iter().any(|config| config.choices.slow)
             || self.collector.facts.contains(&Fact::IoError)
             || has_requests && self.has_stalled();
         // A test need not wait for its servers' first start. Requests begin only after that.

@@ -70,12 +70,12 @@ impl State {
         if read.is_send {
             return self.collector.report(read.at, Event::Sent(to));
         }
-        let send = earlier.iter().rfind(|it| {
-            it.is_send
-                && it.message.stream == read.message.stream
-                && it.message.bytes.start < read.message.bytes.end
+        let send = earlier.iter().rfind(|transfer| {
+            transfer.is_send
+                && transfer.message.stream == read.message.stream
+                && transfer.message.bytes.start < read.message.bytes.end
         });
-        if let Some(send) = send.filter(|it| it.address.from.index() < self.machines.len()) {
+        if let Some(send) = send.filter(|send| send.address.from.index() < self.machines.len()) {
             self.collector.repliers.insert(to, (read.at, send.address.from));
             self.collector.report(read.at, Event::Reply { to, sent: send.at });
         }

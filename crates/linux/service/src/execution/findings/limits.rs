@@ -26,7 +26,9 @@ impl State {
     pub(in crate::execution) fn discount_statics(&self, verdict: Verdict) -> Verdict {
         let Verdict::Violated(anomaly) = &verdict else { return verdict };
         let processes = self.collector.closures;
-        let cause = if processes > 1 && SET_TWICE.iter().any(|it| anomaly.message.contains(it)) {
+        let cause = if processes > 1
+            && SET_TWICE.iter().any(|phrase| anomaly.message.contains(phrase))
+        {
             "a second process set a global that the first had set: use `try_init`"
         } else if kernel::is_stuck_on_static() {
             "a restarted node depends on a lock or a thread from before its crash: keep those in \

@@ -158,7 +158,9 @@ pub(in crate::execution) async fn supervise<T>(future: impl Future<Output = T>) 
     poll_fn(|cx| {
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
         install();
-        let Err(payload) = polled else { return polled.map_or(Poll::Pending, |it| it.map(Some)) };
+        let Err(payload) = polled else {
+            return polled.map_or(Poll::Pending, |poll| poll.map(Some));
+        };
         let message = message(&*payload);
         let seen = panics().seen.iter().rev().find(|seen| seen.message == message).cloned();
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_else(Panic::now) };

@@ -134,9 +134,9 @@ impl SharedRun {
             let ports = machine.life.as_ref().map(|life| life.rules.ports.clone());
             (machine.id, ports.unwrap_or_default(), machine.code.is_none())
         };
-        let counts = |it: &SocketAddr| {
-            !it.ip().is_loopback()
-                && (ports.is_empty() || ports.iter().any(|range| range.contains(&it.port())))
+        let counts = |address: &SocketAddr| {
+            !address.ip().is_loopback()
+                && (ports.is_empty() || ports.iter().any(|range| range.contains(&address.port())))
         };
         let listening = self.poll(|| control::listeners(machine).iter().any(counts));
         let explain = || {
@@ -146,7 +146,9 @@ impl SharedRun {
             } else {
                 format!("port {}", ports.join(" or "))
             };
-            let open = control::listeners(machine).into_iter().map(|it| format!(", only on {it}"));
+            let open = control::listeners(machine)
+                .into_iter()
+                .map(|address| format!(", only on {address}"));
             format!("it does not listen on {port}{}", open.take(1).collect::<String>())
         };
         // A first start that is stopped too early leaves half of its files.

@@ -18,7 +18,8 @@ impl SharedRun {
             let mut state = self.state();
             let (program, machine) = (state.program(id, command), &mut state.machines[id.index()]);
             machine.code = Some(Code::Program(program));
-            machine.runs_entrypoint = machine.container.iter().any(|it| it.is_entrypoint(command));
+            machine.runs_entrypoint =
+                machine.container.iter().any(|container| container.is_entrypoint(command));
         }
         self.boot(id);
     }
@@ -52,7 +53,8 @@ impl SharedRun {
         let (machine, incarnation, signal, passes_shell) = {
             let mut state = self.state();
             let container = state.machines[id.index()].container.as_ref();
-            let (name, signal) = container.map_or(("TERM", libc::SIGTERM), |it| it.stop_signal);
+            let (name, signal) =
+                container.map_or(("TERM", libc::SIGTERM), |container| container.stop_signal);
             state.note(EventKind::Mark, id, None, &(), || format!("SIG{name}"));
             let machine = &mut state.machines[id.index()];
             machine.stopping = Some(Stopping { restart: false });

@@ -68,7 +68,11 @@ impl SharedRun {
         let may_exit = match next {
             Some(next) => matches!(next, Status::Restarting(_)),
             None => {
-                state.driven.supervised.get(&id).is_some_and(|it| it.as_ref().is_none_or(is_listed))
+                state
+                    .driven
+                    .supervised
+                    .get(&id)
+                    .is_some_and(|policy| policy.as_ref().is_none_or(is_listed))
                     && !(status == Some(0) && state.driven.never_succeed.contains(&id))
             }
         };
@@ -125,7 +129,7 @@ impl SharedRun {
             }
             let is_task = next == Some(Status::Finished)
                 && state.machines[id.index()].life.iter().any(|life| life.rules.may_finish)
-                && state.machines.iter().filter(|it| !it.is_finished()).count() > 1;
+                && state.machines.iter().filter(|machine| !machine.is_finished()).count() > 1;
             return match state.case {
                 _ if is_task => state.finish(id, failure),
                 // The body might wait for it forever, and never start its clients.
@@ -161,10 +165,13 @@ impl SharedRun {
         exited.host.token += 1;
         let token = exited.host.token;
         // Each start costs real time, so a program that keeps failing is restarted less often.
-        let failures =
-            if may_exit { exited.quick_failures } else { exited.crash_loop.map_or(0, |it| it.1) };
+        let failures = if may_exit {
+            exited.quick_failures
+        } else {
+            exited.crash_loop.map_or(0, |crash_loop| crash_loop.1)
+        };
         // So is any that keeps exiting while it is only watched.
-        let watched = throttle.map_or(0, |it| (4 * exited.watched_exits / it).min(7));
+        let watched = throttle.map_or(0, |throttle| (4 * exited.watched_exits / throttle).min(7));
         let delay = match next {
             Some(Status::Restarting(delay)) => nanos(delay),
             _ => RESTART_DELAY << (failures / 2).min(most).max(watched),
@@ -289,7 +296,7 @@ impl State {
         }
 
         let is_restarting =
-            machine.life.iter().any(|it| matches!(it.status, Status::Restarting(_)));
+            machine.life.iter().any(|life| matches!(life.status, Status::Restarting(_)));
         is_restarting
             || machine.has_failed
                 && (!machine.up || kernel::now() < machine.started_at + STABLE_TIME)

@@ -46,7 +46,8 @@ impl SharedRun {
 
     pub(crate) async fn await_port(&self, node: NodeId, port: u16) {
         let machine = self.state().machines[node.index()].id;
-        let listens = self.poll(|| control::listeners(machine).iter().any(|it| it.port() == port));
+        let listens =
+            self.poll(|| control::listeners(machine).iter().any(|address| address.port() == port));
         let explain = || {
             let open: Vec<_> =
                 control::listeners(machine).iter().map(ToString::to_string).collect();

@@ -219,7 +219,7 @@ impl State {
             Some(nth) => {
                 *nth == machine.incarnation as usize
                     && !machine.up
-                    && boot.is_none_or(|it| it == *node)
+                    && boot.is_none_or(|boot| boot == *node)
             }
         };
         *image = is_due.then(|| control::image(machine.id));

@@ -18,7 +18,7 @@ impl State {
     pub(in crate::execution) fn reach(&mut self, since: Origin, has_ended: bool) {
         let is_new = self.anchored.reached.insert((since, has_ended));
         let all = self.case.iter().filter(|_| is_new).flat_map(anchors::of);
-        let due = all.filter(|it| (it.since, it.has_ended) == (since, has_ended));
+        let due = all.filter(|anchor| (anchor.since, anchor.has_ended) == (since, has_ended));
         due.cloned().collect::<Vec<_>>().into_iter().for_each(|anchor| self.start_anchor(anchor));
     }
 
@@ -32,8 +32,8 @@ impl State {
                 (FIRST_STOP + id as usize, Due::ServiceFault(id))
             }
             _ => {
-                let is_it = |it: &world::Fault| Some(Origin::Fault(it.id)) == places;
-                let index = case.faults.iter().position(is_it).unwrap_or_default();
+                let is_placed = |fault: &world::Fault| Some(Origin::Fault(fault.id)) == places;
+                let index = case.faults.iter().position(is_placed).unwrap_or_default();
                 (index, Due::Act(Act::Strike(index)))
             }
         };
@@ -97,9 +97,12 @@ impl State {
     /// Wakes each client whose next call has an anchor and is due.
     pub(in crate::execution) fn wake_anchored(&mut self) {
         for client in 0..self.clients.count() {
-            let next = self.clients.queues.next(client).filter(|it| nanos(it.at) <= kernel::now());
+            let next =
+                self.clients.queues.next(client).filter(|call| nanos(call.at) <= kernel::now());
             let anchor = next.zip(self.case.as_ref());
-            if anchor.is_some_and(|(it, case)| anchors::find(case, Origin::Call(it.id)).is_some()) {
+            if anchor
+                .is_some_and(|(call, case)| anchors::find(case, Origin::Call(call.id)).is_some())
+            {
                 self.clients.queues.wake(client);
             }
         }
@@ -120,12 +123,13 @@ impl State {
         };
         let effects = effects.into_iter().filter_map(convert).collect();
         let taken = std::mem::take(&mut self.clients.queues.taken);
-        let invoked = self.trace.events.iter().filter_map(|it| match (it.what, it.origin?) {
-            (EventKind::Invoke, Origin::Call(id)) => {
-                Some((id, Invocation { at: it.at, text: SECRETS.masked(&it.text) }))
-            }
-            _ => None,
-        });
+        let invoked =
+            self.trace.events.iter().filter_map(|event| match (event.what, event.origin?) {
+                (EventKind::Invoke, Origin::Call(id)) => {
+                    Some((id, Invocation { at: event.at, text: SECRETS.masked(&event.text) }))
+                }
+                _ => None,
+            });
         let (invoked, cited) = (invoked.collect(), self.cited_calls(verdict));
         let (setup_end, repeatable) =
             (self.driven.setup_end.unwrap_or(0), self.driven.repeatable.clone());

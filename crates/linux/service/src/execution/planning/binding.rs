@@ -81,7 +81,7 @@ impl SharedRun {
     /// the run's first offer.
     pub(in crate::execution) fn offer_before_clients(&self) {
         let state = self.state();
-        let wanted = state.binding.order.as_ref().and_then(|it| it.lock().job.snapshots);
+        let wanted = state.binding.order.as_ref().and_then(|order| order.lock().job.snapshots);
         let is_pending = state.binding.is_pending;
         drop(state);
         let is_early = matches!(wanted, Some(Snapshots::Until(end)) if kernel::now() < end);
@@ -103,7 +103,8 @@ impl State {
 
     /// Returns the number of operations of each client program, which is at most `most`.
     pub(in crate::execution) fn tell_quotas(&mut self, most: u16) -> Vec<u16> {
-        let quotas = self.binding.order.iter().flat_map(|it| it.lock().quotas(most)).collect();
+        let quotas =
+            self.binding.order.iter().flat_map(|order| order.lock().quotas(most)).collect();
         self.binding.quotas.insert((most, quotas)).1.clone()
     }
 
@@ -114,7 +115,11 @@ impl State {
     }
 
     fn attempt(&self) -> Attempt {
-        self.binding.order.as_ref().map(|it| it.lock().job.attempt.clone()).unwrap_or_default()
+        self.binding
+            .order
+            .as_ref()
+            .map(|order| order.lock().job.attempt.clone())
+            .unwrap_or_default()
     }
 
     /// Returns [`Attempt::omitted`].
@@ -263,14 +268,18 @@ impl State {
         let started = |case: &ServiceCase| {
             let is_due = |part| match part {
                 Origin::Fault(id) => faults::find(case, id).is_some(),
-                _ => case.calls.iter().any(|it| Origin::Call(it.id) == part && nanos(it.at) <= now),
+                _ => case
+                    .calls
+                    .iter()
+                    .any(|call| Origin::Call(call.id) == part && nanos(call.at) <= now),
             };
-            let has_acted = |it: &&Anchor| !is_ahead(it.since) || it.places.is_some_and(is_due);
+            let has_acted =
+                |anchor: &&Anchor| !is_ahead(anchor.since) || anchor.places.is_some_and(is_due);
             anchors::of(case).filter(has_acted).cloned().collect::<Vec<_>>()
         };
         let is_same = |index: usize| {
-            let pair =
-                [old, new].map(|case| case.faults.get(index).map(|it| (it, is_future(case, it))));
+            let pair = [old, new]
+                .map(|case| case.faults.get(index).map(|fault| (fault, is_future(case, fault))));
             pair[0] == pair[1] || pair.into_iter().flatten().all(|(_, is_future)| is_future)
         };
         (0..old.faults.len().max(new.faults.len())).all(is_same) && started(old) == started(new)
@@ -285,12 +294,13 @@ impl State {
     ) -> bool {
         // A client takes its calls in order, so each call before one that is due belongs here too.
         let past = |case: &ServiceCase| {
-            let is_past = |it: &world::Call<_>| taken.contains(&it.id) || nanos(it.at) <= now;
+            let is_past = |call: &world::Call<_>| taken.contains(&call.id) || nanos(call.at) <= now;
             let last =
-                |client| case.calls.iter().rposition(|it| it.client == client && is_past(it));
+                |client| case.calls.iter().rposition(|call| call.client == client && is_past(call));
             let ends: Vec<_> = (0..case.clients.count).map(last).collect();
             let is_before = |index, client: u16| Some(index) <= ends[usize::from(client)];
-            let calls = case.calls.iter().enumerate().filter(|(at, it)| is_before(*at, it.client));
+            let calls =
+                case.calls.iter().enumerate().filter(|(at, call)| is_before(*at, call.client));
             calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
         };
         // The clients are dismissed as soon as no call is left.

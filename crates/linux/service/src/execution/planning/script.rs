@@ -241,8 +241,9 @@ impl State {
 
     /// Returns whether the body has been waiting for this mark, and wakes it if so.
     pub(in crate::execution) fn reach_mark(&mut self, node: NodeId, label: &str) -> bool {
-        let is_it = |mark: &mut (NodeId, String)| mark.0 == node && mark.1 == label;
-        let reached = self.script.marks.iter_mut().filter_map(|it| it.take_if(is_it)).count() > 0;
+        let is_reached = |mark: &mut (NodeId, String)| mark.0 == node && mark.1 == label;
+        let reached =
+            self.script.marks.iter_mut().filter_map(|mark| mark.take_if(is_reached)).count() > 0;
         if reached {
             self.notify();
         }
@@ -259,7 +260,8 @@ impl State {
         self.catch_up();
         let from = self.machines[node.index()].scripted.output_from[by as usize];
         let mut events = self.trace.events.iter().enumerate().skip(from);
-        let found = events.find(|(_, it)| it.node == node && it.is_log() && it.text.contains(text));
+        let found = events
+            .find(|(_, event)| event.node == node && event.is_log() && event.text.contains(text));
         let (next, line) = match found {
             // Several tasks may wait for one start.
             Some((index, event)) => {

@@ -24,7 +24,7 @@ pub(in crate::execution) fn serve(
     let Some(mut state) = shared.try_state() else { return Ok(()) };
     let is_start = state.binding.is_pending;
     let is_prepared = paused.prepare();
-    if is_prepared.as_ref().is_ok_and(|it| *it) {
+    if is_prepared.as_ref().is_ok_and(|is_prepared| *is_prepared) {
         let now = paused.now();
         while !fork(paused, server) {
             let Some(next) = server.next_job().map(Order::new) else { paused.exit(false) };

@@ -58,7 +58,7 @@ impl Scheduler {
             clients.retain(|client| Some(self.client(*client)) != self.visitor());
         }
 
-        let is_any_free = |state: &State| clients.iter().any(|it| self.is_free(state, *it));
+        let is_any_free = |state: &State| clients.iter().any(|client| self.is_free(state, *client));
         self.until(u64::MAX / 2, is_any_free).await;
         clients.retain(|client| self.is_free(&self.shared.state(), *client));
         // Session guarantees show only in the calls of one client.
@@ -165,7 +165,8 @@ impl Scheduler {
         if nodes.iter().any(|node| !self.refusers.contains(node)) {
             nodes.retain(|node| !self.refusers.contains(node));
         }
-        let leader = self.heartbeats(&self.shared.state()).pop().filter(|it| nodes.contains(it));
+        let leader =
+            self.heartbeats(&self.shared.state()).pop().filter(|node| nodes.contains(node));
         leader.or_else(|| self.pick(&nodes)).unwrap_or(self.servers[0])
     }
 
@@ -215,7 +216,9 @@ impl Scheduler {
                 _ if !self.has_heartbeats || self.available().len() <= self.nodes.len() / 2 => {
                     return;
                 }
-                _ if self.responder.is_some_and(|it| senders.last() == Some(&it)) => return,
+                _ if self.responder.is_some_and(|responder| senders.last() == Some(&responder)) => {
+                    return;
+                }
                 _ => self.sleep(STEP).await,
             }
             left = left.saturating_sub(STEP);
@@ -232,13 +235,14 @@ impl Scheduler {
         self.sleep(4 * self.latency).await;
         let since = self.shared.state().trace.transfers.len();
         let have_talked = |state: &State| {
-            let mut links =
-                state.trace.transfers[since..].iter().map(|it| (it.address.from, it.address.to));
+            let mut links = state.trace.transfers[since..]
+                .iter()
+                .map(|transfer| (transfer.address.from, transfer.address.to));
             links.any(|(from, to)| nodes.contains(&from) && nodes.contains(&to))
         };
         // Nodes that have served a call without talking to each other have no leader.
-        let is_link = |it: &Transfer| {
-            self.nodes.contains(&it.address.from) && self.nodes.contains(&it.address.to)
+        let is_link = |transfer: &Transfer| {
+            self.nodes.contains(&transfer.address.from) && self.nodes.contains(&transfer.address.to)
         };
         let are_peers = self.shared.state().trace.transfers.iter().any(is_link);
         let mut left = match (are_peers, self.sample) {
@@ -258,7 +262,7 @@ impl Scheduler {
 pub(super) fn heartbeats(transfers: &[Transfer], nodes: usize, sync: u64, now: u64) -> Vec<NodeId> {
     let since = now.saturating_sub(HEARTBEAT_WINDOW);
     let (mut active_at, mut senders) = (vec![since; nodes], Vec::new());
-    for transfer in &transfers[transfers.partition_point(|it| it.at < since)..] {
+    for transfer in &transfers[transfers.partition_point(|transfer| transfer.at < since)..] {
         let Address { from, to, .. } = transfer.address;
         let Some(active_at) = active_at.get_mut(from.index()) else { continue };
         let was_idle = transfer.at - *active_at > 5 * MILLISECOND + 2 * sync;

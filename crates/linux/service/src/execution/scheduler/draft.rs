@@ -147,7 +147,7 @@ impl State {
             let mut indices = 0..;
             let is_timed = |fault: &Fault| matches!(fault.place, Place::At(_));
             let was_injected = |index| self.faults.plan.was_injected(index);
-            case.faults.retain(|it| indices.next().is_some_and(was_injected) || is_timed(it));
+            case.faults.retain(|fault| indices.next().is_some_and(was_injected) || is_timed(fault));
         }
         Some(case)
     }

@@ -89,7 +89,7 @@ impl Scheduler {
                 Kind::Cut { nodes: [node].into_iter().chain(visitor).collect(), direction, lasts }
             }
             FaultKind::PowerLoss if self.chance(odds::TOTAL_POWER_LOSS) => {
-                let nodes = self.nodes.iter().copied().filter(|it| self.can_hit(*it, kind));
+                let nodes = self.nodes.iter().copied().filter(|node| self.can_hit(*node, kind));
                 Kind::PowerLoss { nodes: nodes.collect(), down: lasts }
             }
             FaultKind::PowerLoss => Kind::PowerLoss { nodes: vec![node], down: lasts },
@@ -173,7 +173,8 @@ impl Scheduler {
     /// Sets a trap for a node: it restarts at one of its next system calls after `origin`.
     pub(super) async fn add_trap(&mut self, node: NodeId, origin: Origin, calls: &[Syscall]) {
         let (Some(kind), syscall) = (self.restart(node), self.pick(calls)) else { return };
-        let (effect, reach) = syscall.map_or((EffectPattern::default(), 8), |it| (it.pattern(), 2));
+        let (effect, reach) =
+            syscall.map_or((EffectPattern::default(), 8), |syscall| (syscall.pattern(), 2));
         let (nth, origin) = (1 + self.rng.below(reach) as u32, Some(origin));
         let edge = if self.chance(odds::TRAP_AFTER_SYSCALL) { Edge::After } else { Edge::Before };
         self.add(Place::Effect { edge, node, effect, origin, nth }, kind).await;

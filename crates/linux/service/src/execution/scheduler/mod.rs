@@ -192,7 +192,7 @@ impl Scheduler {
             let state = &mut *self.shared.state();
             state.catch_up();
             let is_idle = self.calls_left + self.reserved == 0
-                && (0..self.latest.len()).all(|it| self.is_free(state, it));
+                && (0..self.latest.len()).all(|client| self.is_free(state, client));
             match done(state) {
                 false if kernel::now() < deadline && !is_idle => Poll::Pending,
                 is_done => Poll::Ready(is_done),

@@ -39,7 +39,13 @@ impl Scheduler {
         let reserve = (READS.min(self.nodes.len() + 1) as u16).min(self.calls_left / 3);
         // Only a client that keeps its connection can meet a timer.
         let has_pool = self.draft.client_kind.is_program()
-            || self.shared.state().clients.machines.iter().any(|it| control::has_connection(*it));
+            || self
+                .shared
+                .state()
+                .clients
+                .machines
+                .iter()
+                .any(|machine| control::has_connection(*machine));
         let races = self.races_idle_timers && has_pool;
         let reserve = reserve + if races { idle::CALLS } else { 0 };
         self.reserved = reserve.min(self.calls_left);
@@ -131,7 +137,7 @@ impl Scheduler {
     async fn relapse(&mut self, node: NodeId) -> Option<()> {
         let down = Duration::ZERO;
         let crashes = [Kind::Restart { node }, Kind::Crash { node, down }];
-        let crash = crashes.into_iter().find(|it| self.can_hit(node, it.kind()))?;
+        let crash = crashes.into_iter().find(|crash| self.can_hit(node, crash.kind()))?;
         self.can_hit(node, FaultKind::PowerLoss).then_some(())?;
         let call = self.call(Role::Update, node).await?;
         let (effect, origin) = (Syscall::Sync.pattern(), Some(Origin::Call(call.id)));

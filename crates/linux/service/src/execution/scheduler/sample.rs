@@ -37,7 +37,8 @@ impl Sample {
             at > self.begun_at + 2 * self.took
                 || at > self.begun_at + self.took && what == EventKind::Invoke
         };
-        let count = events[first..].iter().take_while(|it| !is_over(it.at, it.what)).count();
+        let count =
+            events[first..].iter().take_while(|event| !is_over(event.at, event.what)).count();
         let site = |index: usize| {
             let event = &events[index];
             let Some(EventData::Syscall(syscall)) = event.data else { return None };
@@ -98,8 +99,9 @@ impl Sample {
     /// Picks one of the update's messages, as a message of `call`.
     pub(super) fn message(&self, trace: &Trace, call: u32, rng: &mut Rng) -> Option<Address> {
         let first = trace.transfers.partition_point(|transfer| transfer.at <= self.begun_at);
-        let during =
-            trace.transfers[first..].iter().take_while(|it| it.at <= self.begun_at + self.took);
+        let during = trace.transfers[first..]
+            .iter()
+            .take_while(|transfer| transfer.at <= self.begun_at + self.took);
         let sends: Vec<_> = during.filter(|transfer| transfer.is_send).collect();
         let send = sends.get(rng.below(sends.len().max(1) as u64) as usize)?;
         Some(Address { origin: Origin::Call(call), ..send.address })

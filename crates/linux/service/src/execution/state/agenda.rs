@@ -76,7 +76,7 @@ impl Agenda {
 
     /// Takes the next action, if its time has come.
     pub(in crate::execution) fn pop(&mut self, now: u64) -> Option<Due> {
-        Some(self.actions.first_entry().filter(|it| it.key().0 <= now)?.remove())
+        Some(self.actions.first_entry().filter(|entry| entry.key().0 <= now)?.remove())
     }
 }
 

@@ -50,18 +50,18 @@ impl Contained {
         let image = await_image(own, is_first_run)?;
         let (own, defaults) = (own.clone(), image.defaults.clone());
         let is_replaced = |volume: &Mount| {
-            own.mounts.iter().any(|it| Path::new(&it.path) == Path::new(&volume.path))
+            own.mounts.iter().any(|mount| Path::new(&mount.path) == Path::new(&volume.path))
         };
-        let inherited = defaults.mounts.into_iter().filter(|it| !is_replaced(it));
+        let inherited = defaults.mounts.into_iter().filter(|volume| !is_replaced(volume));
         let volumes = inherited.chain(own.mounts.iter().cloned()).map(volume_of).collect();
         let directory = own.directory.or(defaults.directory).unwrap_or_default();
         let directory = format!("/{}", directory.trim_start_matches('/'));
         let command = own.command.or(defaults.command.filter(|_| own.entrypoint.is_none()));
         let signal = own.stop_signal.or(defaults.stop_signal).unwrap_or("TERM".into());
-        let is_it = |(name, number): &(&str, i32)| {
+        let is_named = |(name, number): &(&str, i32)| {
             signal.to_uppercase().trim_start_matches("SIG") == *name || signal == number.to_string()
         };
-        let stop_signal = SIGNALS.into_iter().find(is_it);
+        let stop_signal = SIGNALS.into_iter().find(is_named);
         let hostname = own.hostname.filter(|_| machine.is_some()).unwrap_or(hostname);
         let root = kernel::Container {
             files: image.files,

@@ -90,8 +90,8 @@ impl ServiceFaults {
 
     /// Returns the generated kinds that have had an effect.
     pub(in crate::execution) fn effects(&self) -> Faults {
-        let hits = self.started.values().filter(|it| it.has_hit && !it.is_scripted);
-        hits.fold(Faults::NONE, |kinds, it| kinds.with(it.kind))
+        let hits = self.started.values().filter(|fault| fault.has_hit && !fault.is_scripted);
+        hits.fold(Faults::NONE, |kinds, fault| kinds.with(fault.kind))
     }
 }
 

@@ -299,7 +299,7 @@ impl SharedRun {
     pub(super) fn wait<T>(&self, cx: &Context<'_>) -> Poll<T> {
         let (here, state) = (kernel::here(), &mut *self.state());
         // A preempted thread runs on for a moment after its crash.
-        let is_down = state.machines.iter().any(|it| Some(it.id) == here && !it.up);
+        let is_down = state.machines.iter().any(|machine| Some(machine.id) == here && !machine.up);
         let waiting = &mut state.waiting;
         if !is_down && !waiting.iter().any(|(_, waker)| waker.will_wake(cx.waker())) {
             waiting.push((here, cx.waker().clone()));
@@ -372,7 +372,7 @@ impl State {
     /// Wakes every task that waits for the state to change.
     pub(super) fn notify(&mut self) {
         // Prevent preemption: a preempted thread could be killed before it has woken every task.
-        kernel::uninterrupted(|| self.waiting.drain(..).for_each(|(_, it)| it.wake()));
+        kernel::uninterrupted(|| self.waiting.drain(..).for_each(|(_, waker)| waker.wake()));
     }
 
     /// Records that a node's process ends. Waking one of its tasks would use a closed descriptor.

@@ -37,7 +37,7 @@ impl State {
         // A system's setup, script and final command share a machine, but each has its own column.
         if let Some(setup_end) = self.driven.setup_end {
             let body = self.client(self.clients.count());
-            let last = self.collector.own_commands.iter().find(|it| it.1 == Role::Final);
+            let last = self.collector.own_commands.iter().find(|command| command.1 == Role::Final);
             let final_start = last.map_or(u64::MAX, |(start, _)| *start);
             for RunEvent { trace: event, .. } in
                 events.iter_mut().take_while(|event| event.at < final_start)

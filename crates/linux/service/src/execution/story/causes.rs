@@ -121,8 +121,9 @@ pub(in crate::execution) fn mark_late(
     until: u64,
 ) {
     let receives = transfers.iter().rev().filter(|transfer| !transfer.is_send);
-    let read: BTreeMap<_, _> =
-        receives.map(|it| ((it.message.stream, it.message.bytes.end), it.at)).collect();
+    let read: BTreeMap<_, _> = receives
+        .map(|transfer| ((transfer.message.stream, transfer.message.bytes.end), transfer.at))
+        .collect();
     for send in transfers.iter_mut().filter(|transfer| transfer.is_send) {
         let Message { stream, bytes } = &send.message;
         let note = match read.range((*stream, bytes.start + 1)..=(*stream, u64::MAX)).next() {

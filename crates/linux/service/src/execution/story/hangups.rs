@@ -40,19 +40,25 @@ fn unanswered(transfers: &[Transfer]) -> BTreeMap<u64, usize> {
 /// operation, and that repetition.
 pub(in crate::execution) fn mark_resent(events: &mut [RunEvent], transfers: &mut [Transfer]) {
     for first in unanswered(transfers).into_values() {
-        let text = |it: &Transfer| {
-            if it.is_traced { events[it.index].text.clone() } else { it.text.clone() }
+        let text = |transfer: &Transfer| {
+            if transfer.is_traced {
+                events[transfer.index].text.clone()
+            } else {
+                transfer.text.clone()
+            }
         };
         let request = &transfers[first];
-        let is_next =
-            |it: &&RunEvent| it.node == request.address.from && it.what == EventKind::Invoke;
-        let end = events.iter().skip(request.index).find(is_next).map_or(u64::MAX, |it| it.at);
-        let mut later = transfers[first..].iter().take_while(|it| it.at < end);
-        let again = later.position(|it| {
-            it.is_send
-                && it.address.from == request.address.from
-                && it.message.stream != request.message.stream
-                && text(it) == text(request)
+        let is_next = |event: &&RunEvent| {
+            event.node == request.address.from && event.what == EventKind::Invoke
+        };
+        let end =
+            events.iter().skip(request.index).find(is_next).map_or(u64::MAX, |event| event.at);
+        let mut later = transfers[first..].iter().take_while(|transfer| transfer.at < end);
+        let again = later.position(|transfer| {
+            transfer.is_send
+                && transfer.address.from == request.address.from
+                && transfer.message.stream != request.message.stream
+                && text(transfer) == text(request)
         });
         for index in again.into_iter().flat_map(|offset| [first, first + offset]) {
             transfers[index].mean(events, Meaning::Resent);
@@ -70,8 +76,9 @@ impl State {
             let is_shown = waiting.remove(&number).is_some() && (is_server || verb == "times out");
             let Some(node) = self.column(machine).filter(|_| is_shown) else { continue };
             let index = events.partition_point(|event| event.at <= at);
-            let mut recent = events[..index].iter().rev().take_while(|it| it.at + KILL_TIME >= at);
-            if recent.any(|it| it.node == node && it.what == EventKind::Fault) {
+            let mut recent =
+                events[..index].iter().rev().take_while(|event| event.at + KILL_TIME >= at);
+            if recent.any(|event| event.node == node && event.what == EventKind::Fault) {
                 continue;
             }
             let text = format!("{verb} its connection with {}", self.peer_name(peer));

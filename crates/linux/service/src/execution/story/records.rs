@@ -154,7 +154,7 @@ impl State {
         }
         self.add(event, &(&text, payload));
         let hold = (activity == Activity::Hold).then_some(EventData::Story(Meaning::Preemption));
-        syscall.map(EventData::Syscall).or(hold).into_iter().for_each(|it| self.trace.tag(it));
+        syscall.map(EventData::Syscall).or(hold).into_iter().for_each(|data| self.trace.tag(data));
     }
 
     /// Records a fault on a packet, and adds it to the packet's description. `index` is `None` for
@@ -199,8 +199,8 @@ impl State {
         // A reaction may have to connect first, which takes a round trip.
         let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
         let has_programs = self.runs_programs();
-        let is_disturbed = |it: &&RunEvent| {
-            matches!(it.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
+        let is_disturbed = |event: &&RunEvent| {
+            matches!(event.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
         };
         mark_resent(&mut events, &mut self.trace.transfers);
         if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
@@ -217,7 +217,9 @@ impl State {
         }
         let (mut added, mut merged) = (added.into_iter().peekable(), Vec::new());
         for (index, event) in events.into_iter().zip(sites).enumerate() {
-            merged.extend(from_fn(|| added.next_if(|it| it.0 == index)).map(|it| (it.1, None)));
+            merged.extend(
+                from_fn(|| added.next_if(|entry| entry.0 == index)).map(|entry| (entry.1, None)),
+            );
             merged.push(event);
         }
         merge_repeats(merged)
@@ -242,7 +244,8 @@ impl State {
     }
 
     fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
-        event.incarnation = self.machines.get(event.node.index()).map_or(0, |it| it.incarnation);
+        event.incarnation =
+            self.machines.get(event.node.index()).map_or(0, |machine| machine.incarnation);
         self.trace.push(event, about);
     }
 }

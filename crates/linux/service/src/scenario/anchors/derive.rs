@@ -48,7 +48,9 @@ pub(in crate::scenario) fn paced(
         return case;
     }
     let was_unpaced = Settings::of(&case.nodes).unpaced;
-    Settings::update(&mut case.nodes, |it| (it.exact_calls, it.unpaced) = (true, false));
+    Settings::update(&mut case.nodes, |settings| {
+        (settings.exact_calls, settings.unpaced) = (true, false)
+    });
     for call in &mut case.calls {
         let taken = run.insight().taken.get(&call.id);
         let late = taken.filter(|at| was_unpaced || **at > nanos(call.at) + LATE);
@@ -72,15 +74,15 @@ pub(in crate::scenario) fn anchored(
     fit: Fit,
 ) -> ServiceCase {
     let mut case = paced(case, run, service);
-    let is_kept = |it: &&Anchor| it.places.is_none() || it.is_for_fault();
+    let is_kept = |anchor: &&Anchor| anchor.places.is_none() || anchor.is_for_fault();
     let mut all: Vec<Anchor> = anchors::of(&case).filter(is_kept).cloned().collect();
     for index in 0..case.faults.len() {
         let (fault, part) = (&case.faults[index], Some(Origin::Fault(case.faults[index].id)));
-        if all.iter().all(|it| it.places != part) {
+        if all.iter().all(|anchor| anchor.places != part) {
             all.extend(of_fault(&case, fault, run, fit));
         }
         if let Some((at, _)) = run.hits.get(&fault.id)
-            && all.iter().any(|it| it.places == part)
+            && all.iter().any(|anchor| anchor.places == part)
             && !matches!(fault.place, Place::At(old) if nanos(old).abs_diff(*at) < LATE)
         {
             case.faults[index].place = Place::At(Duration::from_nanos(at + 1).min(case.heal_at));
@@ -102,7 +104,8 @@ fn origin_of(case: &ServiceCase, effect: &Effect, run: &Timeline) -> Option<Orig
     let stops = case.faults.iter().filter(|fault| is_stop_of(fault, effect));
     let origins = stops.map(|fault| Origin::Fault(fault.id));
     let origins = origins.chain(run.latest_call(effect.at - 1).map(Origin::Call));
-    let earlier = origins.filter_map(|it| Some((run.time(it).filter(|at| *at < effect.at)?, it)));
+    let earlier =
+        origins.filter_map(|origin| Some((run.time(origin).filter(|at| *at < effect.at)?, origin)));
     earlier.max().map(|(_, origin)| origin)
 }
 
@@ -117,14 +120,17 @@ fn of_fault(case: &ServiceCase, fault: &Fault, run: &Timeline, fit: Fit) -> Opti
         Some(anchor(since, Some(run.event(since, effect, edge)), delay))
     };
     match fault.place {
-        Place::Effect { edge, .. } => {
-            at_effect(run.insight().effects.iter().find(|it| it.fault == Some(fault.id))?, edge, 0)
-        }
+        Place::Effect { edge, .. } => at_effect(
+            run.insight().effects.iter().find(|effect| effect.fault == Some(fault.id))?,
+            edge,
+            0,
+        ),
         Place::At(_) if fit != Fit::Syscalls && !is_wrong_clock(fault) => {
             let call = run.latest_call(at)?;
             let (since, inbound) = (Origin::Call(call), format!(" to {}", run.host(victim)));
-            let last_own = run.effects(since, at).rfind(|it| it.node == victim);
-            let is_related = |it: &&Effect| it.node == victim || it.label.ends_with(&inbound);
+            let last_own = run.effects(since, at).rfind(|effect| effect.node == victim);
+            let is_related =
+                |effect: &&Effect| effect.node == victim || effect.label.ends_with(&inbound);
             match (last_own.filter(|_| fit == Fit::Tight), run.effects(since, at).rfind(is_related))
             {
                 (Some(own), _)
@@ -149,25 +155,26 @@ pub(in crate::scenario) fn anchored_breaks(
     run: &Timeline,
 ) -> Vec<ServiceCase> {
     let (part, fault) = (Origin::Fault(id), faults::find(case, id));
-    let fault = fault.filter(|(_, it)| matches!(it.effect, faults::Effect::Break { .. }));
+    let fault = fault.filter(|(_, fault)| matches!(fault.effect, faults::Effect::Break { .. }));
     let old = anchors::find(case, part);
     let at = run.time(part).or_else(|| run.time(old?.since));
     let Some(((victim, _), at)) = fault.zip(at) else { return Vec::new() };
     let inbound = format!(" to {}", run.host(victim));
     let mut sends: Vec<_> = run.effects(Origin::Boot(0), nanos(case.heal_at)).collect();
-    sends.retain(|it| {
-        it.label.starts_with("send") && (it.node == victim || it.label.ends_with(&inbound))
+    sends.retain(|send| {
+        send.label.starts_with("send") && (send.node == victim || send.label.ends_with(&inbound))
     });
-    let previous = sends.iter().rfind(|it| it.at < at).map(|it| (*it, Edge::After, at - it.at));
-    sends.sort_by_key(|it| it.at.abs_diff(at));
+    let previous =
+        sends.iter().rfind(|send| send.at < at).map(|send| (*send, Edge::After, at - send.at));
+    sends.sort_by_key(|send| send.at.abs_diff(at));
     let with = |(effect, edge, delay): (&Effect, Edge, u64)| {
         let (since, delay) = (origin_of(case, effect, run)?, Duration::from_nanos(delay));
         let event = Some(run.event(since, effect, edge));
         let new = Anchor { places: Some(part), since, has_ended: false, delay, event };
-        let others = anchors::of(case).filter(|it| Some(*it) != old).cloned();
+        let others = anchors::of(case).filter(|anchor| Some(*anchor) != old).cloned();
         Some(anchors::with(case, others.chain([new])))
     };
-    let nearest = sends.into_iter().take(MAX_SENDS).map(|it| (it, Edge::During, 0));
+    let nearest = sends.into_iter().take(MAX_SENDS).map(|send| (send, Edge::During, 0));
     nearest.chain(previous).filter_map(with).collect()
 }
 
@@ -183,18 +190,19 @@ fn of_call(case: &ServiceCase, index: usize, run: &Timeline) -> Option<Anchor> {
         let (Place::At(_) | Place::Effect { .. }) = fault.place else { continue };
         let since = Origin::Fault(fault.id);
         candidates.extend(run.time(since).map(|at| (at, since, false, None)));
-        let listens = |it: &&Effect| it.label == "listen" && is_stop_of(fault, it);
+        let listens = |effect: &&Effect| effect.label == "listen" && is_stop_of(fault, effect);
         let listen = run.effects(since, due).find(listens);
-        candidates.extend(listen.map(|it| (it.at, since, false, Some(it))));
+        candidates.extend(listen.map(|listen| (listen.at, since, false, Some(listen))));
     }
     candidates.retain(|(at, ..)| *at <= due);
     // A server need not listen before the call's first packet arrives.
     let arrival = due + nanos(case.network.fastest);
     for node in (0..case.nodes.len() as u16).filter(|_| starts::of(case).is_none()) {
         let since = Origin::Boot(node);
-        let listen =
-            run.effects(since, arrival).find(|it| it.node.0 == node && it.label == "listen");
-        candidates.extend(listen.map(|it| (it.at.min(due), since, false, Some(it))));
+        let listen = run
+            .effects(since, arrival)
+            .find(|effect| effect.node.0 == node && effect.label == "listen");
+        candidates.extend(listen.map(|listen| (listen.at.min(due), since, false, Some(listen))));
     }
     let (at, since, has_ended, listen) = candidates.into_iter().max_by_key(|(at, ..)| *at)?;
     // The call's own time keeps the run as it is, so the delay can be round.
@@ -232,9 +240,9 @@ pub(in crate::scenario) fn holds(
     service: &Service,
 ) -> Vec<Anchor> {
     let (mut ranked, effects) = (Vec::new(), &run.insight().effects);
-    for (at, node, preemption) in run.preemptions.iter().filter(|it| it.2.client.is_none()) {
-        let mut later = effects[effects.partition_point(|it| it.at < *at)..].iter();
-        let next = later.find(|it| (it.node, it.thread) == (*node, preemption.thread));
+    for (at, node, preemption) in run.preemptions.iter().filter(|entry| entry.2.client.is_none()) {
+        let mut later = effects[effects.partition_point(|effect| effect.at < *at)..].iter();
+        let next = later.find(|effect| (effect.node, effect.thread) == (*node, preemption.thread));
         let cited = run.insight().cited.iter().filter(|call| run.is_open(**call, *at)).count();
         ranked.extend(next.map(|effect| (Reverse((cited, preemption.delay_us)), effect)));
     }
@@ -251,9 +259,10 @@ pub(in crate::scenario) fn holds(
 /// Returns a case with only the anchor of its last fault, moved to the first such event since the
 /// latest call. The other faults and calls may have served only to get there.
 pub(in crate::scenario) fn isolated(case: &ServiceCase, run: &Timeline) -> Option<ServiceCase> {
-    let faults = anchors::of(case).filter(|it| it.is_for_fault());
-    let (at, last) =
-        faults.filter_map(|it| Some((run.time(it.places?)?, it))).max_by_key(|it| it.0)?;
+    let faults = anchors::of(case).filter(|anchor| anchor.is_for_fault());
+    let (at, last) = faults
+        .filter_map(|anchor| Some((run.time(anchor.places?)?, anchor)))
+        .max_by_key(|entry| entry.0)?;
     let event = last.event.clone().map(|event| Event {
         nth: 1,
         step: event.step.filter(|_| event.nth == 1),

@@ -17,13 +17,17 @@ pub(crate) fn lost_anchors(case: &ServiceCase, traced: &Traced) -> Vec<String> {
     let run = Timeline::new(case, traced);
     let describe = |anchor: &Anchor| {
         let (event, since) = (anchor.event.as_ref()?, anchor.since);
-        let own = run.effects(since, u64::MAX).filter(|it| run.host(it.node) == event.machine);
+        let own =
+            run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == event.machine);
         let mut labels: Vec<&str> = own.map(|effect| &*effect.label).collect();
         let has_happened =
-            labels.iter().filter(|it| **it == event.does).count() >= event.nth as usize;
+            labels.iter().filter(|label| **label == event.does).count() >= event.nth as usize;
         let part = match anchor.places {
             Some(Origin::Fault(id)) if !run.hits.contains_key(&id) => {
-                format!("fault {id} ({})", case.faults.iter().find(|it| it.id == id)?.kind.kind())
+                format!(
+                    "fault {id} ({})",
+                    case.faults.iter().find(|fault| fault.id == id)?.kind.kind()
+                )
             }
             None if !has_happened => "a preemption".to_owned(),
             _ => return None,
@@ -50,9 +54,10 @@ pub(crate) fn lost_anchors(case: &ServiceCase, traced: &Traced) -> Vec<String> {
 pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String, String> {
     let run = Timeline::new(case, traced);
     let last = |at, node: NodeId, thread: Option<u32>| {
-        let mut earlier = run.insight().effects.iter().filter(|it| it.at <= at && it.node == node);
-        let last = earlier.rfind(|it| thread.is_none_or(|thread| thread == it.thread));
-        format!("{}: {}", run.host(node), last.map_or("start", |it| &it.label))
+        let mut earlier =
+            run.insight().effects.iter().filter(|effect| effect.at <= at && effect.node == node);
+        let last = earlier.rfind(|effect| thread.is_none_or(|thread| thread == effect.thread));
+        format!("{}: {}", run.host(node), last.map_or("start", |effect| &effect.label))
     };
     let mut witnesses = BTreeMap::new();
     for fault in &case.faults {
@@ -65,10 +70,13 @@ pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String,
         }
     }
     let is_listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-    for (at, node, it) in run.preemptions.iter().filter(|_| is_listed) {
-        let name = format!("the preemption of thread {} at its call {}", it.thread, it.call);
-        match it.instruction {
-            None => witnesses.insert(name, last(*at, *node, Some(it.thread))),
+    for (at, node, preemption) in run.preemptions.iter().filter(|_| is_listed) {
+        let name = format!(
+            "the preemption of thread {} at its call {}",
+            preemption.thread, preemption.call
+        );
+        match preemption.instruction {
+            None => witnesses.insert(name, last(*at, *node, Some(preemption.thread))),
             // A rebuild can move a race without changing any system call.
             Some(Instruction { steps, atomic, address }) => witnesses.insert(
                 format!("{name} and its instruction {}", atomic.unwrap_or(steps)),

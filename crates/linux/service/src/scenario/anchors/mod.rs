@@ -87,7 +87,7 @@ impl Anchor {
         let has = |origin| match origin {
             Origin::Call(id) => call(id).is_some() || id > FIRST_SCRIPTED,
             Origin::Fault(id) => {
-                case.faults.iter().any(|it| it.id == id) || faults::find(case, id).is_some()
+                case.faults.iter().any(|fault| fault.id == id) || faults::find(case, id).is_some()
             }
             // A shared start does not know its case yet.
             Origin::Boot(_) => starts::of(case).is_none(),
@@ -96,7 +96,7 @@ impl Anchor {
         match (self.places, self.since) {
             // A call that waited for a later one might wait forever.
             (Some(Origin::Call(own)), Origin::Call(id)) => {
-                call(id).is_some_and(|it| Some(it) < call(own))
+                call(id).is_some_and(|position| Some(position) < call(own))
             }
             (part, since) => part.is_none_or(has) && has(since),
         }
@@ -109,7 +109,7 @@ impl Anchor {
 
 /// Iterates over the anchors of a case that have an effect.
 pub fn of(case: &ServiceCase) -> impl Iterator<Item = &Anchor> {
-    config::anchors(&case.nodes).iter().filter(|it| it.is_live(case))
+    config::anchors(&case.nodes).iter().filter(|anchor| anchor.is_live(case))
 }
 
 /// Returns the anchor of a fault or a call.
@@ -126,10 +126,10 @@ pub fn with(case: &ServiceCase, anchors: impl IntoIterator<Item = Anchor>) -> Se
 
 /// Returns a case with one of its anchors replaced.
 pub(super) fn replacing(case: &ServiceCase, old: &Anchor, new: Anchor) -> ServiceCase {
-    with(case, of(case).map(|it| if it == old { new.clone() } else { it.clone() }))
+    with(case, of(case).map(|anchor| if anchor == old { new.clone() } else { anchor.clone() }))
 }
 
 /// Returns a case with only some of its anchors.
 pub(super) fn keeping(case: &ServiceCase, keeps: fn(&Anchor) -> bool) -> ServiceCase {
-    with(case, of(case).filter(|it| keeps(it)).cloned())
+    with(case, of(case).filter(|anchor| keeps(anchor)).cloned())
 }

@@ -34,7 +34,7 @@ pub(in crate::scenario) fn neighbors(
     for (node, fault) in faults::all(&case.nodes) {
         let moved = anchors::anchored_breaks(case, fault.id, run).into_iter();
         lists.push(
-            moved.map(|it| (format!("fault {} hits another message", fault.id), it)).collect(),
+            moved.map(|case| (format!("fault {} hits another message", fault.id), case)).collect(),
         );
         lists.push(counted_breaks(case, node.index(), fault));
     }
@@ -69,7 +69,8 @@ fn postponed(case: &ServiceCase, run: &Timeline) -> Option<Neighbor> {
     timing::postpone(&mut case, by);
     let own = case.nodes.iter_mut().flat_map(|node| &mut node.faults);
     let is_timed = |effect| !matches!(effect, FaultEffect::EarlyCrash { .. });
-    own.filter(|it| it.since_call.is_none() && is_timed(it.effect)).for_each(|it| it.at += by);
+    own.filter(|fault| fault.since_call.is_none() && is_timed(fault.effect))
+        .for_each(|fault| fault.at += by);
     case.end_at += by;
     Some((format!("everything is {by:?} later"), case))
 }
@@ -102,9 +103,10 @@ fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Nei
     let (name, since) = (anchor.places.map(String::from).unwrap_or_default(), anchor.since);
     let mut moved = Vec::new();
     if let Some(old) = &anchor.event {
-        let own = run.effects(since, u64::MAX).filter(|it| run.host(it.node) == old.machine);
+        let own =
+            run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == old.machine);
         let mut events: Vec<_> =
-            own.take(4 * MAX_EVENTS).map(|it| run.event(since, it, old.edge)).collect();
+            own.take(4 * MAX_EVENTS).map(|effect| run.event(since, effect, old.edge)).collect();
         // The fault ends its run's list, so later events are known only by their counts.
         events.extend([1, 2].map(|by| super::Event {
             nth: old.nth.saturating_add(by),
@@ -112,11 +114,15 @@ fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Nei
             ..old.clone()
         }));
         let verb = |label: &str| label.split(' ').next().map(str::to_owned);
-        events.sort_by_key(|it| {
-            (it.does != old.does, verb(&it.does) != verb(&old.does), it.nth.abs_diff(old.nth))
+        events.sort_by_key(|event| {
+            (
+                event.does != old.does,
+                verb(&event.does) != verb(&old.does),
+                event.nth.abs_diff(old.nth),
+            )
         });
         events.dedup();
-        for event in events.into_iter().filter(|it| it != old).take(MAX_EVENTS) {
+        for event in events.into_iter().filter(|event| event != old).take(MAX_EVENTS) {
             let text = format!("{name} moves to {event}");
             moved.push((text, Anchor { event: Some(event), ..anchor.clone() }));
         }
@@ -131,7 +137,7 @@ fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Nei
     }
     let replace = |(text, new)| (text, anchors::replacing(case, anchor, new));
     let mut all: Vec<_> = moved.into_iter().map(replace).collect();
-    let others = anchors::of(case).filter(|it| *it != anchor).cloned();
+    let others = anchors::of(case).filter(|other| *other != anchor).cloned();
     all.insert(1, (format!("{name} strikes at its recorded time"), anchors::with(case, others)));
     all
 }
@@ -140,18 +146,22 @@ fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Nei
 /// messages that it has prevented, so they are known only by their counts.
 fn counted_breaks(case: &ServiceCase, node: usize, old: ServiceFault) -> Vec<Neighbor> {
     let FaultEffect::Break { phase, breakage, .. } = old.effect else { return Vec::new() };
-    let others = anchors::of(case).filter(|it| it.places != Some(Origin::Fault(old.id)));
+    let others = anchors::of(case).filter(|anchor| anchor.places != Some(Origin::Fault(old.id)));
     let case = anchors::with(case, others.cloned());
     let reply = if let Phase::Reply { .. } = phase { phase } else { Phase::Reply { bytes: 0 } };
     let mut phases = [("reply", reply), ("request", Phase::Request)];
     phases.sort_by_key(|(_, other)| *other != phase);
     let vary = |((name, phase), nth)| {
         let mut case = case.clone();
-        let fault = case.nodes[node].faults.iter_mut().find(|it| it.id == old.id)?;
+        let fault = case.nodes[node].faults.iter_mut().find(|fault| fault.id == old.id)?;
         fault.effect = FaultEffect::Break { phase, nth, breakage };
         Some((format!("fault {} moves to {name} {nth}", old.id), case))
     };
-    phases.into_iter().flat_map(|it| (1..=4).map(move |nth| (it, nth))).filter_map(vary).collect()
+    phases
+        .into_iter()
+        .flat_map(|phase| (1..=4).map(move |nth| (phase, nth)))
+        .filter_map(vary)
+        .collect()
 }
 
 fn service_faults(case: &ServiceCase) -> Vec<Neighbor> {
@@ -189,16 +199,20 @@ fn service_faults(case: &ServiceCase) -> Vec<Neighbor> {
 /// Replaces a case's preemptions by a long one, before each effect of their machines in turn.
 fn preemptions(case: &ServiceCase, run: &Timeline, service: &Service) -> Vec<Neighbor> {
     let is_preempted = |effect: &&Effect| {
-        let mut held = anchors::of(case).filter(|it| it.places.is_none()).flat_map(|it| &it.event);
+        let mut held = anchors::of(case)
+            .filter(|anchor| anchor.places.is_none())
+            .flat_map(|anchor| &anchor.event);
         let choices = case.nodes.get(effect.node.index()).map(|node| &node.choices);
         held.any(|event| event.machine == run.host(effect.node))
-            || choices.is_some_and(|it| it.preempt.iter().any(|it| it.client.is_none()))
+            || choices.is_some_and(|choices| {
+                choices.preempt.iter().any(|preemption| preemption.client.is_none())
+            })
             || run.preemptions.iter().any(|(_, node, _)| *node == effect.node)
     };
-    let mut calm = anchors::keeping(case, |it| it.places.is_some());
+    let mut calm = anchors::keeping(case, |anchor| anchor.places.is_some());
     calm.nodes.iter_mut().for_each(|node| node.choices.stop_preempting());
     let effects = run.insight().effects.iter().filter(is_preempted);
-    let holds = effects.filter_map(|it| hold(case, it, run, service));
+    let holds = effects.filter_map(|effect| hold(case, effect, run, service));
     let mut holds: Vec<_> = holds.take(8 * MAX_EVENTS).collect();
     holds.sort_by_key(|hold| hold.event.as_ref().map(|event| event.nth));
     let with = |hold: Anchor| {
@@ -237,10 +251,12 @@ fn other_instructions(case: &ServiceCase, service: &Service) -> Vec<Neighbor> {
 
 /// Changes which writes a power loss discards.
 fn losses(case: &ServiceCase) -> Vec<Neighbor> {
-    let lists = |it: &Config| it.choices.lost.iter().flatten().next().is_some();
+    let lists = |config: &Config| config.choices.lost.iter().flatten().next().is_some();
     let vary = |step: u32| {
         let mut case = case.clone();
-        for choices in case.nodes.iter_mut().filter(|it| lists(it)).map(|it| &mut it.choices) {
+        for choices in
+            case.nodes.iter_mut().filter(|config| lists(config)).map(|config| &mut config.choices)
+        {
             choices
                 .lost
                 .iter_mut()
@@ -261,8 +277,9 @@ fn spread(case: &ServiceCase) -> Vec<Neighbor> {
     times.sort_unstable();
     times.dedup();
     let widened = [100, 1000].map(Duration::from_millis).into_iter().map(|gap| {
-        let later =
-            |at: Duration| at + gap * times.iter().skip(1).filter(|it| **it <= at).count() as u32;
+        let later = |at: Duration| {
+            at + gap * times.iter().skip(1).filter(|time| **time <= at).count() as u32
+        };
         let mut case = case.clone();
         case.calls.iter_mut().for_each(|call| call.at = later(call.at));
         for fault in &mut case.faults {
@@ -272,7 +289,8 @@ fn spread(case: &ServiceCase) -> Vec<Neighbor> {
         (case.heal_at, case.end_at) = (later(case.heal_at), later(case.end_at));
         (format!("the calls are {gap:?} further apart"), case)
     });
-    let nudges = [1, 3].into_iter().flat_map(|by| (0..case.calls.len()).map(move |it| (it, by)));
+    let nudges =
+        [1, 3].into_iter().flat_map(|by| (0..case.calls.len()).map(move |index| (index, by)));
     let nudged = nudges.map(|(index, by)| {
         let mut case = case.clone();
         case.calls[index].at = shifted(case.calls[index].at, by);

@@ -112,15 +112,16 @@ impl Timeline {
     pub(in crate::scenario) fn new(case: &ServiceCase, run: &Traced) -> Self {
         let groups = names(&case.nodes);
         let nodes = (0..groups.len() as u16).map(|node| role(&groups, NodeId(node)));
-        let hosts = nodes.chain((0..case.clients.count).map(|it| format!("client-{it}"))).collect();
+        let hosts =
+            nodes.chain((0..case.clients.count).map(|number| format!("client-{number}"))).collect();
         let data = run.data.clone().downcast().unwrap_or_default();
         let mut timeline = Self { data, hosts, ..Self::default() };
         for (event, data) in EventData::of(run) {
             match (event.what, event.origin, data) {
-                (_, _, Some(EventData::Preempt(it))) => {
-                    timeline.preemptions.push((event.at, event.node, *it));
+                (_, _, Some(EventData::Preempt(preemption))) => {
+                    timeline.preemptions.push((event.at, event.node, *preemption));
                 }
-                (_, _, Some(EventData::LostWrite(it))) => timeline.lost.push(it.clone()),
+                (_, _, Some(EventData::LostWrite(write))) => timeline.lost.push(write.clone()),
                 (EventKind::Invoke, Some(Origin::Call(id)), _) => {
                     timeline.began.entry(id).or_insert(event.at);
                 }
@@ -172,13 +173,13 @@ impl Timeline {
         until: u64,
     ) -> impl DoubleEndedIterator<Item = &Effect> + use<'_> {
         let (all, from) = (&self.insight().effects, self.time(since).unwrap_or(u64::MAX));
-        let later = &all[all.partition_point(|it| it.at <= from)..];
-        later[..later.partition_point(|it| it.at <= until)].iter()
+        let later = &all[all.partition_point(|effect| effect.at <= from)..];
+        later[..later.partition_point(|effect| effect.at <= until)].iter()
     }
 
     /// Returns the address of an effect, counted since a call or a fault.
     pub(super) fn event(&self, since: Origin, effect: &Effect, edge: Edge) -> Event {
-        let is_alike = |it: &&Effect| (it.node, &it.label) == (effect.node, &effect.label);
+        let is_alike = |other: &&Effect| (other.node, &other.label) == (effect.node, &effect.label);
         let nth = self.effects(since, effect.at).filter(is_alike).count() as u32;
         let machine = self.host(effect.node).to_owned();
         Event { edge, machine, does: effect.label.clone(), nth, awaits_close: None, step: None }

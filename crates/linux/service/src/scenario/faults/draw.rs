@@ -43,7 +43,7 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
         return vec![first];
     }
     // An early crash is expensive, because its case cannot start from a snapshot.
-    kinds.retain(|it| *it == first || *it != ServiceKind::EarlyCrash && rng.below(4) == 0);
+    kinds.retain(|kind| *kind == first || *kind != ServiceKind::EarlyCrash && rng.below(4) == 0);
     kinds
 }
 
@@ -53,7 +53,7 @@ fn victims(case: &ServiceCase, service: &Service, kind: ServiceKind) -> Vec<usiz
         let name = &case.nodes[*node].name;
         service.can_hit(name, kind)
             && (kind != ServiceKind::Upgrade
-                || service.group(name).is_some_and(|it| it.has_upgrade))
+                || service.group(name).is_some_and(|group| group.has_upgrade))
     };
     (0..case.nodes.len()).filter(is_victim).collect()
 }
@@ -62,8 +62,9 @@ fn victims(case: &ServiceCase, service: &Service, kind: ServiceKind) -> Vec<usiz
 pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], service: &Service) {
     let mut drawer = Drawer { rng: Rng::new(mix(case.seed.0, !KEY)), case, service, id: FIRST_ID };
     // These two move the case's times, so they come first.
-    let (first, rest): (Vec<_>, Vec<_>) =
-        kinds.iter().partition(|it| matches!(it, ServiceKind::EarlyCrash | ServiceKind::Upgrade));
+    let (first, rest): (Vec<_>, Vec<_>) = kinds
+        .iter()
+        .partition(|kind| matches!(kind, ServiceKind::EarlyCrash | ServiceKind::Upgrade));
     for kind in first.into_iter().chain(rest) {
         let victims = victims(drawer.case, service, kind);
         let most = match kind {

@@ -136,7 +136,7 @@ impl ServiceFault {
     /// Returns the variants for the shrinker to try, which need fewer calls or are plainer.
     pub(super) fn simpler(self) -> Vec<Self> {
         let earlier = self.since_call.into_iter().flat_map(|call| [0, call / 2]);
-        let mut all: Vec<_> = earlier.map(|it| Self { since_call: Some(it), ..self }).collect();
+        let mut all: Vec<_> = earlier.map(|call| Self { since_call: Some(call), ..self }).collect();
         all.extend(self.since_call.map(|_| Self { at: Duration::ZERO, ..self }));
         all.extend(self.effect.simpler().into_iter().map(|effect| Self { effect, ..self }));
         all.retain(|other| *other != self);
@@ -147,8 +147,9 @@ impl ServiceFault {
 /// Returns the faults of these machines, in the order of their ids.
 pub(crate) fn all(nodes: &[Config]) -> Vec<(NodeId, ServiceFault)> {
     let machines = (0..).map(NodeId).zip(nodes);
-    let mut all: Vec<_> =
-        machines.flat_map(|(node, it)| it.faults.iter().map(move |fault| (node, *fault))).collect();
+    let mut all: Vec<_> = machines
+        .flat_map(|(node, config)| config.faults.iter().map(move |fault| (node, *fault)))
+        .collect();
     all.sort_by_key(|(_, fault)| fault.id);
     all
 }

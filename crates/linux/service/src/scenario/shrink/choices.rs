@@ -33,9 +33,9 @@ impl Choice for Preemption {
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
-        let EventData::Preempt(it) = data else { return None };
+        let EventData::Preempt(preemption) = data else { return None };
         // The first node's configuration holds the clients' preemptions.
-        Some((if it.client.is_some() { 0 } else { machine }, it))
+        Some((if preemption.client.is_some() { 0 } else { machine }, preemption))
     }
 }
 
@@ -49,7 +49,7 @@ impl Choice for Firing {
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
-        if let EventData::Buggify(it) = data { Some((machine, it)) } else { None }
+        if let EventData::Buggify(firing) = data { Some((machine, firing)) } else { None }
     }
 }
 
@@ -66,7 +66,7 @@ impl Choice for LostWrite {
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
-        if let EventData::LostWrite(it) = data { Some((machine, it)) } else { None }
+        if let EventData::LostWrite(write) = data { Some((machine, write)) } else { None }
     }
 }
 

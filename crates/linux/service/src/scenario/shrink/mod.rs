@@ -33,7 +33,7 @@ pub(super) fn run(
     match pass {
         Pass::Quick => shrinker.shrink_quickly(),
         Pass::Unanchor => {
-            _ = shrinker.offer(anchors::keeping(&shrinker.best, |it| it.places.is_none()))
+            _ = shrinker.offer(anchors::keeping(&shrinker.best, |anchor| anchor.places.is_none()))
         }
         Pass::Choices { is_minimal } => {
             shrinker.share_start();
@@ -41,7 +41,7 @@ pub(super) fn run(
             if service.runs_programs {
                 shrinker.offer(anchors::paced(&shrinker.best, &shrinker.timeline(), service));
             }
-            shrinker.offer(anchors::keeping(&shrinker.best, |it| it.places.is_some()));
+            shrinker.offer(anchors::keeping(&shrinker.best, |anchor| anchor.places.is_some()));
             shrinker.simplify_choices(is_minimal);
         }
         Pass::Anchor => {
@@ -71,7 +71,7 @@ impl Shrinker<'_> {
     /// Gives the case a start that its variants can share, and an orderly one if possible.
     fn share_start(&mut self) {
         let mut orderly = self.best.clone();
-        Settings::update(&mut orderly.nodes, |it| it.eager = false);
+        Settings::update(&mut orderly.nodes, |settings| settings.eager = false);
         self.offer(orderly);
         if self.service.shares_starts()
             && let Some(nodes) = starts::added(&self.best.nodes, self.service)
@@ -102,9 +102,10 @@ impl Shrinker<'_> {
     fn anchor(&mut self) {
         let (run, mut tried) = (self.timeline(), Vec::new());
         let all = [Fit::Tight, Fit::Exact]
-            .map(|it| anchors::anchored(&self.best, &run, self.service, it));
-        let without_calls =
-            |case| anchors::keeping(case, |it| it.places.is_none() || it.is_for_fault());
+            .map(|fit| anchors::anchored(&self.best, &run, self.service, fit));
+        let without_calls = |case| {
+            anchors::keeping(case, |anchor| anchor.places.is_none() || anchor.is_for_fault())
+        };
         for case in all.iter().cloned().chain(all.iter().map(without_calls)) {
             if !tried.contains(&case) && self.offer(case.clone()) {
                 return;
@@ -125,7 +126,7 @@ impl Shrinker<'_> {
 
     /// Moves each delayed fault away from the edge of the time in which it causes the failure.
     fn center_delays(&mut self) {
-        let is_delayed = |it: &&Anchor| it.is_for_fault() && !it.delay.is_zero();
+        let is_delayed = |anchor: &&Anchor| anchor.is_for_fault() && !anchor.delay.is_zero();
         let delayed: Vec<Anchor> = anchors::of(&self.best).filter(is_delayed).cloned().collect();
         for anchor in delayed {
             let case = self.best.clone();

@@ -51,7 +51,7 @@ fn plain(mut case: ServiceCase) -> ServiceCase {
 /// Moves each fault back to when the last call before it is due. A run without random delays
 /// is faster, so the fault may otherwise come too late.
 fn advance_faults(case: &ServiceCase) -> ServiceCase {
-    let mut case = anchors::keeping(case, |it| !it.is_for_fault());
+    let mut case = anchors::keeping(case, |anchor| !anchor.is_for_fault());
     for Fault { place, .. } in &mut case.faults {
         if let Place::At(at) = place {
             let earlier = case.calls.iter().map(|call| call.at).filter(|due| due < at);
@@ -69,14 +69,16 @@ fn related_calls(case: &ServiceCase, run: &Timeline) -> BTreeSet<u32> {
             Place::Call(call) => Some(Origin::Call(*call)),
             Place::Effect { origin, .. } => *origin,
             Place::Message(address) => Some(address.origin),
-            Place::At(_) => run.hits.get(id).and_then(|it| run.latest_call(it.0)).map(Origin::Call),
+            Place::At(_) => {
+                run.hits.get(id).and_then(|hit| run.latest_call(hit.0)).map(Origin::Call)
+            }
         });
     }
     let mut calls: BTreeSet<u32> = run.insight().cited.iter().copied().collect();
     calls.extend(
         origins
             .into_iter()
-            .filter_map(|it| if let Origin::Call(id) = it { Some(id) } else { None }),
+            .filter_map(|origin| if let Origin::Call(id) = origin { Some(id) } else { None }),
     );
     for (_, fault) in faults::all(&case.nodes) {
         calls.extend(fault.since_call);
@@ -136,7 +138,9 @@ impl Shrinker<'_> {
     fn drop_unswept_calls(&mut self) {
         let parts = anchors::of(&self.best).filter_map(|anchor| anchor.places);
         let mut kept = related_calls(&self.best, &self.timeline());
-        kept.extend(parts.filter_map(|it| if let Origin::Call(id) = it { Some(id) } else { None }));
+        kept.extend(
+            parts.filter_map(|part| if let Origin::Call(id) = part { Some(id) } else { None }),
+        );
         self.offer(self.keep_calls(&self.best, &kept));
         let list = |this: &Self, _: &Timeline| {
             this.best.calls.iter().map(|call| call.id).filter(|id| !kept.contains(id)).collect()
@@ -185,7 +189,7 @@ impl Shrinker<'_> {
         let missed = (self.with.trace)(&self.best).record.missed;
         let has_struck = |id| {
             run.hits.get(&id).is_none_or(|(at, _)| *at <= limit)
-                && missed.iter().all(|it| it.id != id)
+                && missed.iter().all(|call| call.id != id)
         };
         let cut = |case: &ServiceCase| self.keep_calls(&keep_faults(case, has_struck), &early);
         let (unpaced, cut) = (cut(&self.best), cut(&self.anchored(&run, Fit::Syscalls)));
@@ -218,10 +222,10 @@ impl Shrinker<'_> {
         let drawn = (free..)
             .filter(|id| !used.contains(id))
             .zip((self.with.trace)(&self.best).record.drawn);
-        case.faults.extend(drawn.map(|(id, it)| Fault {
+        case.faults.extend(drawn.map(|(id, draw)| Fault {
             id,
-            place: Place::Message(it.address),
-            kind: it.kind,
+            place: Place::Message(draw.address),
+            kind: draw.kind,
         }));
         self.offer(case);
     }
@@ -330,7 +334,8 @@ impl Shrinker<'_> {
         let before = self.best.clone();
         for index in (0..before.calls.len()).rev() {
             let (mut case, calls) = (self.best.clone(), &self.best.calls);
-            let is_last = calls[index + 1..].iter().all(|it| it.client != calls[index].client);
+            let is_last =
+                calls[index + 1..].iter().all(|later| later.client != calls[index].client);
             drop_call(&mut case, index..index + 1);
             if is_last || !self.service.has_counted_calls() {
                 self.offer(case);
@@ -346,6 +351,7 @@ impl Shrinker<'_> {
 #[test]
 fn a_fault_advances_to_the_last_call_before_it() {
     use crate::scenario::starts::tests::{case, ms};
-    let places: Vec<_> = advance_faults(&case()).faults.into_iter().map(|it| it.place).collect();
+    let places: Vec<_> =
+        advance_faults(&case()).faults.into_iter().map(|fault| fault.place).collect();
     assert_eq!(places, [Place::At(ms(0)), Place::At(ms(200))]);
 }

@@ -32,9 +32,9 @@ pub(crate) struct Config {
 /// Returns the override file that `docker compose` would read beside a file.
 pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
     ["override.yaml", "override.yml"]
-        .map(|it| file.with_extension(it))
+        .map(|extension| file.with_extension(extension))
         .into_iter()
-        .find(|it| it.is_file())
+        .find(|path| path.is_file())
 }
 
 /// Reads and merges Compose files, or reads their canonical form from one JSON file.
@@ -50,13 +50,13 @@ pub(crate) fn read(
         std::fs::metadata(file).map_err(|error| unreadable(file, error))?;
     }
     let (json, warnings) = match files {
-        [file] if file.extension().is_some_and(|it| it == "json") => {
+        [file] if file.extension().is_some_and(|extension| extension == "json") => {
             (std::fs::read(file).map_err(|error| unreadable(file, error))?, Vec::new())
         }
         _ => convert(files, passed, flags).map_err(|why| {
             let all = find_secrets(files, &Value::Null).into_iter().chain(passed.clone());
-            all.filter(|it| it.1.len() >= 6)
-                .fold(why, |why, (name, it)| why.replace(&it, &format!("${name}")))
+            all.filter(|variable| variable.1.len() >= 6)
+                .fold(why, |why, (name, value)| why.replace(&value, &format!("${name}")))
         })?,
     };
     let text = history::text::decode(json);
@@ -157,12 +157,13 @@ fn convert(
         };
         let flags = || files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
         let converted =
-            run(&|it| it.args(flags()).args(others).args(["config", "--format", "json"]));
+            run(&|command| command.args(flags()).args(others).args(["config", "--format", "json"]));
         let Ok(Output { status, stdout, stderr }) = converted else { continue };
         let stderr = String::from_utf8_lossy(&stderr).replace('\\', "");
         if status.success() {
             return Ok((stdout, unset_variables(&stderr)));
-        } else if run(&|it| it.arg("version")).is_ok_and(|output| output.status.success()) {
+        } else if run(&|command| command.arg("version")).is_ok_and(|output| output.status.success())
+        {
             let why = stderr.trim().lines().last().unwrap_or_default();
             let hint = match why {
                 _ if why.contains("variable") => format!(". {PASS_ENV}"),

@@ -62,10 +62,10 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
         match service::read(&config, name, &passed) {
             Ok(service) => {
                 let repository =
-                    service.image.rsplit('/').next().and_then(|it| it.split([':', '@']).next());
-                if repository.is_some_and(|it| DATABASES.contains(&it))
+                    service.image.rsplit('/').next().and_then(|name| name.split([':', '@']).next());
+                if repository.is_some_and(|repository| DATABASES.contains(&repository))
                     && keys["entrypoint"].is_null()
-                    && !service.needs.values().any(|it| *it == Condition::Completed)
+                    && !service.needs.values().any(|condition| *condition == Condition::Completed)
                 {
                     text += &format!(
                         "{table}prepare = true # runs its first start once for all cases\n"

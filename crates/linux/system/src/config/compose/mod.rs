@@ -21,10 +21,11 @@ use toml::Spanned;
 
 /// Adds the services of the file's `compose` to its machines.
 pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
-    let of_workload = file.workload.as_ref().and_then(|it| it.image.clone()).and_then(|image| {
-        let WorkloadImage::Service { service } = image.get_ref() else { return None };
-        Some(Spanned::new(image.span(), service.clone()))
-    });
+    let of_workload =
+        file.workload.as_ref().and_then(|workload| workload.image.clone()).and_then(|image| {
+            let WorkloadImage::Service { service } = image.get_ref() else { return None };
+            Some(Spanned::new(image.span(), service.clone()))
+        });
     let Some(key) = file.compose.clone() else {
         let skip = file.machines.values().find_map(|group| group.skip.as_ref());
         skip.map_or(Ok(()), |skip| mistake(skip, "`skip` is for the services of `compose`"))?;
@@ -40,7 +41,7 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
         .as_object()
         .into_iter()
         .flatten()
-        .map(|it| it.0.clone())
+        .map(|entry| entry.0.clone())
         .collect();
     // A profile keeps `docker compose up` from starting the workload's service.
     if of_workload.iter().any(|name| !active.contains(name.get_ref())) {
@@ -49,11 +50,13 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     let tables = file
         .machines
         .iter()
-        .filter(|(_, it)| it.run.is_none() && it.image.is_none() && !it.is_skipped());
-    let skipped = file.machines.iter().filter(|(_, it)| it.is_skipped()).map(|it| it.0);
-    let missing =
-        skipped.chain(&of_workload).find(|it| config.document["services"][it.get_ref()].is_null());
-    if let Some(name) = tables.map(|it| it.0).find(|it| !active.contains(it.get_ref())).or(missing)
+        .filter(|(_, group)| group.run.is_none() && group.image.is_none() && !group.is_skipped());
+    let skipped = file.machines.iter().filter(|(_, group)| group.is_skipped()).map(|entry| entry.0);
+    let missing = skipped
+        .chain(&of_workload)
+        .find(|name| config.document["services"][name.get_ref()].is_null());
+    if let Some(name) =
+        tables.map(|entry| entry.0).find(|name| !active.contains(name.get_ref())).or(missing)
     {
         return mistake(
             name,
@@ -70,35 +73,48 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     let is_skipped = |name: &str| file.machines.get(name).is_some_and(Group::is_skipped);
     let mut services = BTreeMap::new();
     for name in active.iter().filter(|name| !is_skipped(name)) {
-        services.extend(Some((name.clone(), read(name)?)).filter(|(_, it)| it.replicas != Some(0)));
+        services.extend(
+            Some((name.clone(), read(name)?)).filter(|(_, service)| service.replicas != Some(0)),
+        );
     }
     if services.is_empty() {
         return mistake(&key, "no service is left to run");
     }
     let client = of_workload.as_ref().map(|name| read(name.get_ref())).transpose()?;
 
-    let skipped =
-        file.machines.keys().map(|it| it.get_ref().clone()).filter(|it| is_skipped(it)).collect();
+    let skipped = file
+        .machines
+        .keys()
+        .map(|name| name.get_ref().clone())
+        .filter(|name| is_skipped(name))
+        .collect();
     file.machines.retain(|_, group| !group.is_skipped());
     for (name, service) in &services {
         let group = file.machines.entry(Spanned::new(key.span(), name.clone())).or_default();
         merge(group, name, service, &services, &key)?;
         add_names(group, name, &config.document, &services);
-        let written = service.volumes.iter().filter(|it| it.is_writer && !it.source.is_empty());
-        group.managed.volumes = written.map(|it| it.source.clone()).collect();
+        let written =
+            service.volumes.iter().filter(|volume| volume.is_writer && !volume.source.is_empty());
+        group.managed.volumes = written.map(|volume| volume.source.clone()).collect();
     }
     let writers = writers(file, &services);
-    let counted = services.iter().map(|(name, it)| (it, file.machines[name.as_str()].count()));
+    let counted =
+        services.iter().map(|(name, service)| (service, file.machines[name.as_str()].count()));
     let mut mounts = BTreeMap::<_, u16>::new();
     for (service, count) in counted.chain(client.iter().map(|client| (client, 2))) {
-        service.volumes.iter().for_each(|it| *mounts.entry(&*it.source).or_default() += count);
+        service
+            .volumes
+            .iter()
+            .for_each(|volume| *mounts.entry(&*volume.source).or_default() += count);
     }
     let is_shared = |source: &str| !source.is_empty() && mounts[source] > 1;
     for (name, service) in &services {
         let group = file.machines.get_mut(name.as_str()).expect("it has been added");
-        let is_server = |source: &str| writers.get(source).is_some_and(|it| *it == [name]);
-        group.managed.shares_volume =
-            service.volumes.iter().any(|it| is_shared(&it.source) && !it.source.starts_with('/'));
+        let is_server = |source: &str| writers.get(source).is_some_and(|names| *names == [name]);
+        group.managed.shares_volume = service
+            .volumes
+            .iter()
+            .any(|volume| is_shared(&volume.source) && !volume.source.starts_with('/'));
         group.container = Some(container(service, is_shared, is_server));
     }
     if let Some((workload, client)) = file.workload.as_mut().zip(client.as_ref()) {
@@ -108,7 +124,7 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     (file.composed.skipped, file.composed.private) = (skipped, config.secrets);
     file.composed.warnings.extend(config.warnings);
     file.composed.unread = canonical::override_of(&paths[0])
-        .filter(|it| paths.iter().all(|listed| listed.file_name() != it.file_name()));
+        .filter(|path| paths.iter().all(|listed| listed.file_name() != path.file_name()));
     let used = services.into_keys().filter(|name| file.machines[name.as_str()].image.is_none());
     let services = used.chain(of_workload.map(Spanned::into_inner)).collect();
     file.composed.builds = build::Plan {
@@ -141,11 +157,12 @@ fn merge<T>(
         let too_many = |why| mistake(at, format!("the replicas of {name}: {why}"));
         group.count = Some(Count::new(replicas).or_else(too_many)?);
     }
-    let holders = all.values().filter(|it| it.address.is_some() && it.address == service.address);
+    let holders =
+        all.values().filter(|other| other.address.is_some() && other.address == service.address);
     if holders.count() * usize::from(group.count()) > 1 {
         return mistake(at, format!("another machine has the `ipv4_address` of {name}"));
     }
-    let links = all.values().flat_map(|it| &it.links).filter(|(_, to)| to == name);
+    let links = all.values().flat_map(|service| &service.links).filter(|(_, to)| to == name);
     let aliases = service.aliases.iter().chain(links.map(|(alias, _)| alias));
     let mut aliases: BTreeSet<_> = aliases.map(|alias| alias.to_lowercase()).collect();
     match group.count() {
@@ -154,7 +171,7 @@ fn merge<T>(
     };
     aliases.retain(|alias| group.aliases.iter().all(|own| own.get_ref() != alias));
     group.aliases.extend(aliases.iter().map(|alias| spanned(alias)));
-    for (other, condition) in service.needs.iter().filter(|it| all.contains_key(it.0)) {
+    for (other, condition) in service.needs.iter().filter(|need| all.contains_key(need.0)) {
         if !group.after.contains(&spanned(other)) {
             group.after.push(spanned(other));
             group.managed.conditions.insert(other.clone(), *condition);
@@ -189,9 +206,9 @@ fn merge<T>(
 /// own is not a valid one, or is taken.
 fn add_names(group: &mut Group, name: &str, document: &Value, all: &BTreeMap<String, Service>) {
     let is_replica = |other: &str| {
-        other
-            .rsplit_once('-')
-            .is_some_and(|it| it.0 == name && it.1.parse().is_ok_and(|n: u16| n <= group.count()))
+        other.rsplit_once('-').is_some_and(|parts| {
+            parts.0 == name && parts.1.parse().is_ok_and(|n: u16| n <= group.count())
+        })
     };
     let clashes = |other: &String| {
         group.count.is_some() && is_replica(other)
@@ -216,13 +233,13 @@ fn add_names(group: &mut Group, name: &str, document: &Value, all: &BTreeMap<Str
         networks.filter_map(|key| document["networks"][key]["name"].as_str()).collect();
     // A link adds that name even to a container that has another.
     let is_numbered = keys["container_name"].is_null()
-        || all.values().flat_map(|it| &it.links).any(|link| link.1 == name);
+        || all.values().flat_map(|service| &service.links).any(|link| link.1 == name);
     for number in 1..=group.count() {
         let container = is_numbered.then(|| format!("{project}-{name}-{number}"));
         let own: Vec<_> = container.into_iter().chain([name.to_owned()]).collect();
         let plain = own.iter().chain(group.aliases.iter().map(Spanned::get_ref));
         let qualified =
-            plain.flat_map(|it| networks.iter().map(move |network| format!("{it}.{network}")));
+            plain.flat_map(|name| networks.iter().map(move |network| format!("{name}.{network}")));
         group.managed.names.push(qualified.chain(own.clone()).collect());
     }
 }
@@ -235,8 +252,9 @@ fn writers<'a>(
     let mut writers = BTreeMap::<_, Vec<_>>::new();
     for (name, service) in services {
         let group = &file.machines[name.as_str()];
-        let own = service.volumes.iter().filter(|it| it.is_writer && !it.source.is_empty());
-        for source in own.map(|it| it.source.as_str()).collect::<BTreeSet<_>>() {
+        let own =
+            service.volumes.iter().filter(|volume| volume.is_writer && !volume.source.is_empty());
+        for source in own.map(|volume| volume.source.as_str()).collect::<BTreeSet<_>>() {
             let count = if group.is_job() { 0 } else { group.count().into() };
             writers.entry(source).or_default().extend(std::iter::repeat_n(name, count));
         }
@@ -273,11 +291,11 @@ fn summarize(
         let hashed = service.hashed.iter();
         composed
             .hashed
-            .extend(hashed.map(|(key, it)| (format!("the {key} of {name}"), it.clone())));
+            .extend(hashed.map(|(key, value)| (format!("the {key} of {name}"), value.clone())));
     }
-    composed.secrets.extend(client.into_iter().flat_map(|it| it.secrets.clone()));
+    composed.secrets.extend(client.into_iter().flat_map(|client| client.secrets.clone()));
     let ignored: BTreeSet<_> =
-        services.values().flat_map(|it| &it.ignored).map(String::as_str).collect();
+        services.values().flat_map(|service| &service.ignored).map(String::as_str).collect();
     if !ignored.is_empty() {
         let list = Vec::from_iter(ignored).join(", ");
         composed.notes.push(format!("these parts of the Compose file have no effect: {list}"));

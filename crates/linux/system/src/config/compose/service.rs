@@ -134,10 +134,11 @@ pub(crate) fn read(
 ) -> Result<Service, String> {
     let mut keys = config.document["services"][name].clone();
     // Another service may build its image.
-    let all = config.document["services"].as_object().into_iter().flat_map(|it| it.values());
-    let mut builders = all.filter(|it| it["image"].is_string() && !it["build"].is_null());
+    let all =
+        config.document["services"].as_object().into_iter().flat_map(|services| services.values());
+    let mut builders = all.filter(|other| other["image"].is_string() && !other["build"].is_null());
     if let Some(builder) =
-        builders.find(|it| it["image"] == keys["image"] && keys["build"].is_null())
+        builders.find(|builder| builder["image"] == keys["image"] && keys["build"].is_null())
     {
         keys["build"] = builder["build"].clone();
     }
@@ -185,7 +186,9 @@ impl Reader<'_> {
             "image" | "profiles" => {}
             "build" => self.service.is_built = true,
             "command" => self.set_to::<Vec<String>>(value, Container::command)?,
-            "entrypoint" if *value == json!([""]) => self.set(|it| it.entrypoint([""; 0])),
+            "entrypoint" if *value == json!([""]) => {
+                self.set(|container| container.entrypoint([""; 0]))
+            }
             "entrypoint" => self.set_to::<Vec<String>>(value, Container::entrypoint)?,
             "user" => self.set_to::<String>(value, Container::user)?,
             "working_dir" => self.set_to::<String>(value, Container::current_dir)?,
@@ -200,7 +203,7 @@ impl Reader<'_> {
                         self.service.ignored.insert("variables without a value".into());
                         continue;
                     };
-                    self.set(|it| it.env(&name, &value));
+                    self.set(|container| container.env(&name, &value));
                     self.service.hashed.insert(format!("variable {name}"), value);
                 }
             }
@@ -242,13 +245,13 @@ impl Reader<'_> {
                     let address =
                         address.replace("host-gateway", GATEWAY).trim_matches(['[', ']']).parse();
                     let address = address.or(Err("expected a name and an address"))?;
-                    self.set(|it| it.host(name, address));
+                    self.set(|container| container.host(name, address));
                 }
             }
             "scale" | "deploy.replicas" => self.service.replicas = Some(typed(value)?),
             "deploy" => {
                 fields(value)?
-                    .try_for_each(|(key, it)| self.apply(&format!("deploy.{key}"), &it))?;
+                    .try_for_each(|(key, field)| self.apply(&format!("deploy.{key}"), &field))?;
             }
             "stop_signal" => {
                 self.service.stop_grace.get_or_insert(STOP_GRACE);
@@ -257,7 +260,9 @@ impl Reader<'_> {
             "stop_grace_period" => self.service.stop_grace = Some(duration(value)?),
             "container_name" => _ = self.service.aliases.insert(typed(value)?),
             "hostname" => {
-                self.service.aliases.extend(Some(typed(value)?).filter(|it| it != "localhost"));
+                self.service
+                    .aliases
+                    .extend(Some(typed(value)?).filter(|alias| alias != "localhost"));
                 self.set_to::<String>(value, Container::hostname)?;
             }
             "links" => {
@@ -266,33 +271,35 @@ impl Reader<'_> {
                 self.service.links.extend(named.map(|(to, name)| (name.into(), to.into())));
             }
             "networks" => self.networks(value)?,
-            "volumes" => typed::<Vec<_>>(value)?.into_iter().try_for_each(|it| self.volume(it))?,
+            "volumes" => {
+                typed::<Vec<_>>(value)?.into_iter().try_for_each(|volume| self.volume(volume))?
+            }
             "tmpfs" => {
                 for entry in typed::<Vec<String>>(value)? {
                     let (path, options) = entry.split_once(':').unwrap_or((&entry, ""));
                     self.service.ignored.extend(options.get(..1).map(|_| "tmpfs options".into()));
-                    self.set(|it| it.mount(Mount::tmpfs(path)));
+                    self.set(|container| container.mount(Mount::tmpfs(path)));
                 }
             }
             "secrets" | "configs" => {
                 typed::<Vec<_>>(value)?.into_iter().try_for_each(|entry| self.file(key, entry))?;
             }
             "platform"
-                if PLATFORMS
-                    .iter()
-                    .any(|it| value.as_str().is_some_and(|own| own.starts_with(it))) => {}
+                if PLATFORMS.iter().any(|platform| {
+                    value.as_str().is_some_and(|own| own.starts_with(platform))
+                }) => {}
             "platform" => return Err("only linux/amd64 can run".into()),
             "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
             "network_mode" if *value == "bridge" => {
                 _ = self.service.ignored.insert("separate networks".into())
             }
-            "ipc" if ["host", "private", "shareable"].iter().any(|it| value == it) => {
+            "ipc" if ["host", "private", "shareable"].iter().any(|mode| value == mode) => {
                 _ = self.service.ignored.insert(key.into())
             }
             "network_mode" | "pid" | "ipc" | "uts" => {
                 return Err("each machine has a network and processes of its own".into());
             }
-            _ if IGNORED.split(' ').any(|it| it == key) => {
+            _ if IGNORED.split(' ').any(|ignored| ignored == key) => {
                 _ = self.service.ignored.insert(key.into())
             }
             _ => return Err("this key is not supported".into()),
@@ -323,7 +330,7 @@ impl Reader<'_> {
             }
             _ => return Err("`test` must start with CMD, CMD-SHELL or NONE".into()),
         };
-        self.set(|it| it.health_check(words));
+        self.set(|container| container.health_check(words));
         Ok(())
     }
 
@@ -333,12 +340,12 @@ impl Reader<'_> {
             self.service.ignored.insert("separate networks".into());
         }
         let networks: Vec<_> = networks.into_values().flatten().collect();
-        self.service.aliases.extend(networks.iter().flat_map(|it| it.aliases.clone()));
-        match networks.iter().filter_map(|it| it.ipv4_address).collect::<Vec<_>>()[..] {
+        self.service.aliases.extend(networks.iter().flat_map(|network| network.aliases.clone()));
+        match networks.iter().filter_map(|network| network.ipv4_address).collect::<Vec<_>>()[..] {
             [] => {}
             [address] if address.octets()[..2] != [10, 1] && !address.is_loopback() => {
                 self.service.address = Some(address);
-                self.set(|it| it.address(address));
+                self.set(|container| container.address(address));
             }
             _ => return Err("a machine can have one fixed address, outside 10.1.0.0/16".into()),
         }
@@ -349,7 +356,7 @@ impl Reader<'_> {
         let VolumeEntry { r#type, source, target, read_only, is_implied, volume, tmpfs } = entry;
         let source = source.unwrap_or_default();
         let host = self.config.directory.join(&source);
-        let is_below = |paths: &[&str]| paths.iter().any(|it| host.starts_with(it));
+        let is_below = |paths: &[&str]| paths.iter().any(|path| host.starts_with(path));
         let definition = &self.config.document["volumes"][&source];
         let (mount, source) = match &*r#type {
             "bind" if source == "/dev/null" => (Mount::file(target, ""), String::new()),
@@ -384,14 +391,16 @@ impl Reader<'_> {
                 return Err("`subpath` is not supported".into());
             }
             "volume" => {
-                let keys =
-                    ["driver_opts", "external"].into_iter().filter(|it| !definition[it].is_null());
+                let keys = ["driver_opts", "external"]
+                    .into_iter()
+                    .filter(|key| !definition[key].is_null());
                 let unused = keys.chain(volume.keys().map(String::as_str));
                 self.service.ignored.extend(unused.map(|key| format!("volume.{key}")));
                 // Two keys may have one name, which otherwise depends on the checkout's directory.
                 let mut all = self.config.document["volumes"].as_object().into_iter().flatten();
-                let first =
-                    all.find(|(_, it)| it["name"].is_string() && it["name"] == definition["name"]);
+                let first = all.find(|(_, other)| {
+                    other["name"].is_string() && other["name"] == definition["name"]
+                });
                 (Mount::volume(target), first.map_or(source, |(key, _)| key.clone()))
             }
             other => return Err(format!("a mount of the type {other:?} is not supported")),
@@ -448,7 +457,7 @@ impl Reader<'_> {
                 )
             }
         };
-        self.set(|it| it.mount(mount.read_only()));
+        self.set(|container| container.mount(mount.read_only()));
         Ok(())
     }
 }

@@ -175,7 +175,7 @@ impl Data {
             Self::Text(text) => Value::from(text.as_str()),
             Self::List(items) => Value::Array(items.iter().map(Self::value).collect()),
             Self::Table(table) => {
-                Value::Table(table.iter().map(|(key, it)| (key.clone(), it.value())).collect())
+                Value::Table(table.iter().map(|(key, data)| (key.clone(), data.value())).collect())
             }
         }
     }
@@ -187,7 +187,9 @@ fn upgrade(value: Value) -> Value {
         Value::Array(items) => Value::Array(items.into_iter().map(upgrade).collect()),
         Value::Table(table) => match table.get(OLD_INT) {
             Some(digits) if table.len() == 1 && digits.is_str() => marked(INT, digits.clone()),
-            _ => Value::Table(table.into_iter().map(|(key, it)| (key, upgrade(it))).collect()),
+            _ => {
+                Value::Table(table.into_iter().map(|(key, value)| (key, upgrade(value))).collect())
+            }
         },
         other => other,
     }

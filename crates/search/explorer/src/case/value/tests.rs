@@ -191,8 +191,12 @@ fn any_value() -> BoxedStrategy<Any> {
             Any::Tagged(Tagged::Put { at, from, votes, done })
         })
         .boxed(),
-        hash_map("x[a-z]", any::<u8>(), 0..6).prop_map(|it| Any::Tagged(Tagged::Names(it))).boxed(),
-        any::<Option<Option<u8>>>().prop_map(|it| Any::Adjacent(Adjacent::Pair(it, ()))).boxed(),
+        hash_map("x[a-z]", any::<u8>(), 0..6)
+            .prop_map(|names| Any::Tagged(Tagged::Names(names)))
+            .boxed(),
+        any::<Option<Option<u8>>>()
+            .prop_map(|value| Any::Adjacent(Adjacent::Pair(value, ())))
+            .boxed(),
     ];
     let nested = proptest::strategy::Union::new(leaves).prop_recursive(2, 8, 3, |inner| {
         prop_oneof![

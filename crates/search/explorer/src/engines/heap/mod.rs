@@ -142,7 +142,7 @@ fn run<S: Scenario>(
             if let Some(look) = &mut look {
                 look.step(&world, &|node| scenario.shown(node));
             }
-            if let Some(monitor) = monitor.as_mut().filter(|it| it.is_due(world.now())) {
+            if let Some(monitor) = monitor.as_mut().filter(|monitor| monitor.is_due(world.now())) {
                 monitor.poll(world.now(), scenario.pending(&world));
             }
             if let Some(turn) = watch.turn.filter(|_| world.steps() == branch_step) {

@@ -25,11 +25,11 @@ impl Monitor {
 
     pub(super) fn poll(&mut self, now: u64, pending: Vec<Pending>) {
         self.next = now + INTERVAL.as_nanos() as u64;
-        let since = |it: &Pending| self.pending.get(it).copied().unwrap_or(now);
-        let pending = pending.into_iter().map(|it| (it, since(&it))).collect();
-        for (it, since) in std::mem::replace(&mut self.pending, pending) {
-            if !self.pending.contains_key(&it) {
-                self.samples.push(Sample::time(it.metric, Duration::from_nanos(now - since)));
+        let since = |item: &Pending| self.pending.get(item).copied().unwrap_or(now);
+        let pending = pending.into_iter().map(|item| (item, since(&item))).collect();
+        for (old, since) in std::mem::replace(&mut self.pending, pending) {
+            if !self.pending.contains_key(&old) {
+                self.samples.push(Sample::time(old.metric, Duration::from_nanos(now - since)));
             }
         }
     }

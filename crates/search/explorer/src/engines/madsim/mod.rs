@@ -74,7 +74,8 @@ pub mod planted {
         recording: bool,
         bug: Option<DiskBug>,
     ) -> Outcome {
-        let plant = |sim: &mut Sim<_>| sim.machines.iter_mut().for_each(|it| it.files.bug = bug);
+        let plant =
+            |sim: &mut Sim<_>| sim.machines.iter_mut().for_each(|machine| machine.files.bug = bug);
         super::driver::run_after(scenario, case, false, recording, plant).0
     }
 

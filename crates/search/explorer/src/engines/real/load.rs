@@ -77,10 +77,11 @@ pub(super) fn discount<N: Node>(
 
 /// Returns the total length of the stalls within `period`, if one of them or their sum is too long.
 fn overload(stalls: &[Stall], period: &Range<u64>) -> Option<Duration> {
-    let within = |it: &Stall| it.end.min(period.end).saturating_sub(it.start.max(period.start));
+    let within =
+        |stall: &Stall| stall.end.min(period.end).saturating_sub(stall.start.max(period.start));
     let total: u64 = stalls.iter().map(within).sum();
     let allowed = nanos(GRACE).max(within(period) / 100 * MAX_STALLED_PERCENT);
-    let is_overloaded = total > allowed || stalls.iter().any(|it| within(it) > nanos(GRACE));
+    let is_overloaded = total > allowed || stalls.iter().any(|stall| within(stall) > nanos(GRACE));
     is_overloaded.then(|| Duration::from_nanos(total))
 }
 

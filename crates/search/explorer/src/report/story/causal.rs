@@ -113,21 +113,24 @@ pub(super) fn choose(
     faults: &[Fault],
     names: &[String],
 ) -> Vec<Result<Line, String>> {
-    lines.extend(events.iter().enumerate().filter(|(_, it)| it.is_log()).map(|(event, it)| Line {
-        event,
-        at: it.at,
-        node: it.node.index(),
-        text: message_first(&it.text).unwrap_or_else(|| it.text.clone()),
-        about: String::new(),
-        rank: Rank::Minor,
-        verb: None,
-    }));
+    lines.extend(events.iter().enumerate().filter(|(_, event)| event.is_log()).map(
+        |(event, log)| Line {
+            event,
+            at: log.at,
+            node: log.node.index(),
+            text: message_first(&log.text).unwrap_or_else(|| log.text.clone()),
+            about: String::new(),
+            rank: Rank::Minor,
+            verb: None,
+        },
+    ));
     let (none, exchanges) = (BTreeMap::new(), run.map_or(&[][..], |run| &run.exchanges));
     let (meanings, placed) =
-        (run.map_or(&none, |it| &it.meanings), exchanges::place(exchanges, events, names));
+        (run.map_or(&none, |run| &run.meanings), exchanges::place(exchanges, events, names));
     // A database's own files matter only if a fault has touched them.
-    let databases =
-        FxHashSet::from_iter(placed.iter().filter(|it| !it.exchange.is_http).map(|it| it.server));
+    let databases = FxHashSet::from_iter(
+        placed.iter().filter(|placed| !placed.exchange.is_http).map(|placed| placed.server),
+    );
     lines.retain(|line| match meanings.get(&line.event) {
         Some(meaning) => *meaning != Meaning::Decoded,
         None => {
@@ -137,9 +140,11 @@ pub(super) fn choose(
         }
     });
     let mut all = Vec::from_iter(lines.into_iter().map(|line| (line, None)));
-    all.extend(placed.iter().map(|it| (it.line.clone(), Some(it))));
+    all.extend(placed.iter().map(|placed| (placed.line.clone(), Some(placed))));
     if let Some(end) = run.and_then(|run| run.horizon) {
-        all.retain(|(it, _)| (it.at, events[it.event].what == EventKind::Invoke) <= (end, false));
+        all.retain(|(line, _)| {
+            (line.at, events[line.event].what == EventKind::Invoke) <= (end, false)
+        });
     }
     all.sort_dyn_by_key(|(line, _)| line.event);
     let (is_decoded, (lines, placed)) = (!placed.is_empty(), all.into_iter().unzip());
@@ -224,16 +229,19 @@ impl<'a> Chooser<'a> {
     /// Finds the repetitions, and gives each line the reason that it has by itself.
     fn classify(&mut self) {
         let (mut firsts, mut requests) = (FxHashMap::default(), FxHashSet::default());
-        let is_start = |it: &TraceEvent| matches!(it.what, EventKind::Invoke | EventKind::Fault);
+        let is_start =
+            |event: &TraceEvent| matches!(event.what, EventKind::Invoke | EventKind::Fault);
         let start = self.events.iter().position(is_start).unwrap_or(0);
         // Shrinking leaves only the preemptions that the failure needs.
-        let preemptions = self.meanings.values().filter(|it| **it == Meaning::Preemption).count();
+        let preemptions =
+            self.meanings.values().filter(|meaning| **meaning == Meaning::Preemption).count();
         for (index, line) in self.lines.iter().enumerate() {
             let event = &self.events[line.event];
             if line.rank == Rank::Decisive && event.what == EventKind::Fault {
                 firsts.clear();
             }
-            let call = event.origin.filter(|it| matches!(it, Origin::Call(_)) && !event.is_log());
+            let call =
+                event.origin.filter(|origin| matches!(origin, Origin::Call(_)) && !event.is_log());
             let shape = without_digits(&line.text);
             let meaning = self.meanings.get(&line.event).copied();
             let is_preemption =
@@ -279,9 +287,9 @@ impl<'a> Chooser<'a> {
                 && !banners.contains(&shape(*line))
         });
         let (errors, others): (Vec<_>, Vec<_>) =
-            logs.partition(|it| is_error(&self.lines[*it].text));
+            logs.partition(|line| is_error(&self.lines[*line].text));
         // A process that survives such an error often stops doing part of its job.
-        let uncaught = errors.iter().copied().filter(|it| is_uncaught(&self.lines[*it].text));
+        let uncaught = errors.iter().copied().filter(|line| is_uncaught(&self.lines[*line].text));
         self.promote(uncaught.take(MAX_ERRORS / 2).collect::<Vec<_>>(), Reason::Context);
         // The first errors are closest to the cause, and the last ones to the symptom.
         let (early, late) = errors.split_at(errors.len().min(MAX_ERRORS / 2));
@@ -297,21 +305,26 @@ impl<'a> Chooser<'a> {
         own.sort_dyn_by(Ord::cmp);
         self.promote(own.into_iter().rev().take(MAX_LAST_WORDS), Reason::Context);
         // The frames of a stack would take all of these lines.
-        let plain = others.into_iter().filter(|it| !self.lines[*it].text.starts_with(' '));
+        let plain = others.into_iter().filter(|line| !self.lines[*line].text.starts_with(' '));
         self.promote(plain.rev().take(MAX_LOGS).collect::<Vec<_>>(), Reason::Background);
     }
 
     /// Returns the machine that has not answered at the end: the one that got the clients' last
     /// request, or else the victim of the last fault if the last operation has failed.
     fn silent_machine(&self) -> Option<usize> {
-        let is_exchange = |it: &&TraceEvent| {
-            it.what == EventKind::Reply || it.what == EventKind::Send && it.incarnation == 0
+        let is_exchange = |event: &&TraceEvent| {
+            event.what == EventKind::Reply
+                || event.what == EventKind::Send && event.incarnation == 0
         };
-        let request = self.events.iter().rfind(is_exchange).filter(|it| it.what == EventKind::Send);
+        let request =
+            self.events.iter().rfind(is_exchange).filter(|event| event.what == EventKind::Send);
         let last = self.events.iter().rfind(|event| is_operation(event));
         let victim = self.events.iter().rfind(|event| event.what == EventKind::Fault);
-        let victim = victim.filter(|_| last.is_some_and(|it| it.what != EventKind::Ok));
-        request.and_then(|it| it.peer).or(victim.map(|it| it.node)).map(|node| node.index())
+        let victim = victim.filter(|_| last.is_some_and(|last| last.what != EventKind::Ok));
+        request
+            .and_then(|request| request.peer)
+            .or(victim.map(|victim| victim.node))
+            .map(|node| node.index())
     }
 
     /// Adds the lost writes, starting with those in files that the restarted program has used.
@@ -322,28 +335,30 @@ impl<'a> Chooser<'a> {
             match event.tag() {
                 Some(Tag::Unsynced { kept: false, .. }) => losses.push(line),
                 Some(Tag::Reread { path }) => {
-                    rereads.extend(event.text.get(path).map(|it| (line, it)))
+                    rereads.extend(event.text.get(path).map(|path| (line, path)))
                 }
                 _ => {}
             }
         }
         // A file that an error names matters most, and next one that was used late.
-        let errors = self.events.iter().filter(|it| it.is_log() && is_error(&it.text));
+        let errors = self.events.iter().filter(|event| event.is_log() && is_error(&event.text));
         let errors: Vec<&str> = errors.map(|event| &*event.text).collect();
         let is_named = |path: &str| {
-            errors.iter().any(|it| it.contains(path.rsplit('/').next().unwrap_or(path)))
+            errors.iter().any(|error| error.contains(path.rsplit('/').next().unwrap_or(path)))
         };
         rereads.sort_by_cached_key(|(line, path)| (is_named(path), *line));
-        let count = if rereads.last().is_some_and(|it| is_named(it.1)) { 2 } else { MAX_REREADS };
+        let count =
+            if rereads.last().is_some_and(|reread| is_named(reread.1)) { 2 } else { MAX_REREADS };
         let mut shown = 0;
         for (reread, path) in rereads.into_iter().rev().take(count) {
-            let is_it = |line: &&usize| {
+            let is_lost_before = |line: &&usize| {
                 let event = self.event(**line);
                 **line < reread
                     && event.node == self.event(reread).node
                     && event.text.split([' ', ',']).any(|word| word == path)
             };
-            let own: Vec<usize> = losses.iter().rev().filter(is_it).take(2).copied().collect();
+            let own: Vec<usize> =
+                losses.iter().rev().filter(is_lost_before).take(2).copied().collect();
             shown += own.len();
             self.promote(own.into_iter().chain([reread]), Reason::Context);
         }
@@ -366,8 +381,8 @@ impl<'a> Chooser<'a> {
 
     /// Adds the last messages of a cited operation, if one was disturbed or few others follow.
     fn add_exchanges(&mut self, invoke: usize) {
-        let later =
-            (invoke + 1..self.lines.len()).filter(|it| self.event(*it).tag() == Some(Tag::Cited));
+        let later = (invoke + 1..self.lines.len())
+            .filter(|line| self.event(*line).tag() == Some(Tag::Cited));
         let is_among_last = later.count() < 3;
         let TraceEvent { node, origin, .. } = *self.event(invoke);
         let is_open = |line: &usize| {
@@ -380,7 +395,8 @@ impl<'a> Chooser<'a> {
                 && event.peer.is_some_and(|peer| peer == node || event.node == node)
         };
         let own = (invoke + 1..self.lines.len()).take_while(is_open).filter(is_own);
-        let (messages, faults): (Vec<_>, Vec<_>) = own.partition(|it| is_message(self.event(*it)));
+        let (messages, faults): (Vec<_>, Vec<_>) =
+            own.partition(|line| is_message(self.event(*line)));
         let late = messages.iter().filter(|line| self.means(**line, Meaning::Late));
         let disturbed: Vec<usize> =
             late.rev().take(2).chain(faults.iter().take(2)).copied().collect();
@@ -400,20 +416,24 @@ impl<'a> Chooser<'a> {
         // Beside decoded messages, its files matter only if it starts again.
         let mut later = (at..self.lines.len()).map(|line| self.event(line));
         let hits_disk = hits_disk
-            && (!self.is_decoded || later.any(|it| it.what == EventKind::Boot && is_own(it)));
-        let is_for =
-            |it: &TraceEvent| is_message(it) && it.peer.is_some_and(|to| to.index() == node);
-        let is_write =
-            |it: &TraceEvent| hits_disk && matches!(it.what, EventKind::Persist | EventKind::Force);
-        let is_note =
-            |it: &TraceEvent| hits_disk && it.what == EventKind::Mark && it.tag().is_none();
+            && (!self.is_decoded
+                || later.any(|event| event.what == EventKind::Boot && is_own(event)));
+        let is_for = |event: &TraceEvent| {
+            is_message(event) && event.peer.is_some_and(|to| to.index() == node)
+        };
+        let is_write = |event: &TraceEvent| {
+            hits_disk && matches!(event.what, EventKind::Persist | EventKind::Force)
+        };
+        let is_note = |event: &TraceEvent| {
+            hits_disk && event.what == EventKind::Mark && event.tag().is_none()
+        };
         let kinds: [(usize, Filter<'_>); 5] = [
             (2, &is_for),
-            (2, &|it| is_own(it) && is_message(it)),
-            (2, &|it| is_own(it) && is_write(it)),
-            (2, &|it| is_own(it) && is_note(it) && it.peer.is_none()),
-            ((!self.is_decoded).into(), &|it| {
-                is_own(it) && it.is_log() && !it.text.starts_with(char::is_whitespace)
+            (2, &|event| is_own(event) && is_message(event)),
+            (2, &|event| is_own(event) && is_write(event)),
+            (2, &|event| is_own(event) && is_note(event) && event.peer.is_none()),
+            ((!self.is_decoded).into(), &|event| {
+                is_own(event) && event.is_log() && !event.text.starts_with(char::is_whitespace)
             }),
         ];
         let is_boot =
@@ -422,18 +442,18 @@ impl<'a> Chooser<'a> {
         let is_active = |line: &usize| matches!(self.event(*line).what, EventKind::Invoke);
         let first_call = (0..at).find(is_active).unwrap_or(at);
         for (count, is_kind) in kinds {
-            let is_it = |line: &usize| {
+            let is_candidate = |line: &usize| {
                 self.placed[*line].is_none()
                     && is_kind(self.event(*line))
                     && !self.means(*line, Meaning::Preemption)
             };
-            let before = (boot.max(first_call)..at).rev().filter(is_it);
+            let before = (boot.max(first_call)..at).rev().filter(is_candidate);
             let before: Vec<usize> = before.take(count).collect();
             self.promote(before.first().copied(), Reason::Context);
             self.promote(before, Reason::Related);
         }
         // A file from the machine's start, such as a lock, can outlive its process.
-        let is_name = |it: &TraceEvent| is_own(it) && is_note(it) && it.peer.is_none();
+        let is_name = |event: &TraceEvent| is_own(event) && is_note(event) && event.peer.is_none();
         let is_name =
             |line: &usize| is_name(self.event(*line)) && !self.means(*line, Meaning::Preemption);
         self.promote((boot..at).rfind(is_name), Reason::Related);
@@ -459,7 +479,7 @@ impl<'a> Chooser<'a> {
         let anchors: Vec<usize> = anchors.chain([self.lines.len()]).collect();
         let distance = |line: usize| {
             let next = anchors.partition_point(|anchor| *anchor < line);
-            anchors[next.saturating_sub(1)..=next].iter().map(|it| it.abs_diff(line)).min()
+            anchors[next.saturating_sub(1)..=next].iter().map(|anchor| anchor.abs_diff(line)).min()
         };
         // An operation's start and end are shown together.
         let mut units: FxHashMap<_, Vec<usize>> = FxHashMap::default();
@@ -521,17 +541,19 @@ impl<'a> Chooser<'a> {
             "request",
             "other event",
         ]);
-        let kinds: Vec<_> = kinds.filter(|it| it.0 > 0).map(|(n, kind)| plural(n, kind)).collect();
+        let kinds: Vec<_> =
+            kinds.filter(|kind| kind.0 > 0).map(|(n, kind)| plural(n, kind)).collect();
         let summary = (!kinds.is_empty()).then(|| Err(format!("not shown: {}", kinds.join(", "))));
         let row = |index: usize| {
             let line = &self.lines[index];
             let mut repeats = hidden.remove(&self.groups[index]).unwrap_or_default();
             // A count must not move a message or a write past another line.
-            let next = (index + 1..is_shown.len()).find(|it| is_shown[*it]).unwrap_or(usize::MAX);
-            repeats.retain(|it| self.event(index).is_log() || (index..next).contains(it));
+            let next =
+                (index + 1..is_shown.len()).find(|line| is_shown[*line]).unwrap_or(usize::MAX);
+            repeats.retain(|repeat| self.event(index).is_log() || (index..next).contains(repeat));
             let count = match repeats.len() {
                 0 => String::new(),
-                n if repeats.iter().all(|it| self.lines[*it].text == line.text) => {
+                n if repeats.iter().all(|repeat| self.lines[*repeat].text == line.text) => {
                     format!(" (×{})", n + 1)
                 }
                 n => format!(" (and {n} similar)"),
@@ -550,7 +572,7 @@ impl<'a> Chooser<'a> {
             let line = Line { text: clip(&line.text, width) + &count, ..line.clone() };
             Chosen { line, placed: self.placed[index] }
         };
-        let chosen = Vec::from_iter((0..self.lines.len()).filter(|it| is_shown[*it]).map(row));
+        let chosen = Vec::from_iter((0..self.lines.len()).filter(|line| is_shown[*line]).map(row));
         summary
             .into_iter()
             .chain(exchanges::add_replies(&chosen, self.events).into_iter().map(Ok))

@@ -28,7 +28,7 @@ impl<'a> Fates<'a> {
         for fault in faults {
             // A fault on the call of a program has an event of its own.
             let has_event =
-                || record.events.iter().any(|it| it.origin == Some(Origin::Fault(fault.id)));
+                || record.events.iter().any(|event| event.origin == Some(Origin::Fault(fault.id)));
             if let Place::Call(call) = fault.place
                 && !(has_syscalls && (record.missed.contains(fault) || has_event()))
             {

@@ -101,7 +101,8 @@ impl Node for Paxos {
             (Msg::Promise(ballot, accepted), Some((own, wanted))) if ballot == own => {
                 self.promises.insert(from, accepted);
                 if self.promises.len() >= quorum && self.proposal.is_none() {
-                    let value = self.promises.values().flatten().max().map_or(wanted, |it| it.1);
+                    let value =
+                        self.promises.values().flatten().max().map_or(wanted, |promise| promise.1);
                     self.proposal = Some((value, Set::new()));
                     self.broadcast(&Msg::Accept(ballot, value), cx);
                 }
@@ -195,7 +196,8 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
             assert!(case.lost().count() <= shape.may_lose.into());
             let places = || case.faults.iter().map(|fault| &fault.place);
             let timed = places().filter(|place| matches!(place, Place::At(at) if !at.is_zero()));
-            let in_broadcast = places().filter(|it| matches!(it, Place::Effect { .. })).count();
+            let in_broadcast =
+                places().filter(|place| matches!(place, Place::Effect { .. })).count();
             assert!(timed.count() + in_broadcast <= shape.plan.into(), "{case:?}");
             interrupted += in_broadcast;
             for fault in &case.faults {

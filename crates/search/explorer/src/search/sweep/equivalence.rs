@@ -89,7 +89,7 @@ fn fingerprint(Schedule { workload, case, .. }: &Schedule, outline: &Outline) ->
 fn hash_lasting(fault: &Fault, nodes: usize, digest: &mut Digest) {
     match &fault.kind {
         // The history does not show that a reply was lost, if another copy has arrived.
-        Kind::Loss if matches!(fault.place, Place::Message(it) if it.to.index() >= nodes) => {
+        Kind::Loss if matches!(fault.place, Place::Message(sent) if sent.to.index() >= nodes) => {
             fault.place.hash(digest);
         }
         Kind::Loss | Kind::Delay { .. } | Kind::Duplicate { .. } | Kind::Restart { .. } => {}

@@ -74,7 +74,8 @@ pub(super) fn choose(runner: Runner<'_>, space: &Space<'_>, campaign: u64) -> Ve
 fn score(runner: Runner<'_>, space: &Space<'_>, case: &AnyCase, counts_reads: bool) -> [usize; 3] {
     let ends = |outline: Outline| outline.history.into_iter().filter(|event| event.ends.is_some());
     let outline = runner.sketch(case).1;
-    let types: Set<_> = outline.effects.iter().map(|it| (it.kind as u8, it.variant)).collect();
+    let types: Set<_> =
+        outline.effects.iter().map(|effect| (effect.kind as u8, effect.variant)).collect();
     let results: Vec<Observed> = ends(outline).collect();
     let mut counted = Set::new();
     for left_out in 0..case.calls.len().saturating_sub(1) {

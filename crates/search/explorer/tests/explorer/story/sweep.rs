@@ -191,7 +191,7 @@ impl Node for Fragile {
                 cx.send(NodeId(1), false);
                 cx.set_timer(Duration::from_millis(100), ());
             }
-            Bug::UnsyncedPair => [0, 0, 1, 2, 0, 0].into_iter().for_each(|it| cx.persist(it)),
+            Bug::UnsyncedPair => [0, 0, 1, 2, 0, 0].into_iter().for_each(|value| cx.persist(value)),
         }
         cx.reply(request, ());
     }
@@ -235,7 +235,7 @@ impl Scenario for Bug {
 
     fn check(&self, run: &Run<'_, Fragile>) -> Verdict {
         let succeeded =
-            run.history().events.iter().any(|it| matches!(it.what, history::What::Ok(())));
+            run.history().events.iter().any(|event| matches!(event.what, history::What::Ok(())));
         let is_half_done = run.ids().any(|id| run.durable(id).last() == Some(&1));
         match succeeded && is_half_done {
             true => Verdict::violated("fragile", "half done", "success without the last record"),
