@@ -17,6 +17,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use test_runner::{Failures, SavedFailure};
+use world::parts::fault_words;
 
 /// The settings of [`fuzz_with`].
 #[derive(Clone, Debug, Default)]
@@ -128,7 +129,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
             }
             if let Some(kinds) = evidence.not_exercised(expected_faults) {
                 let name = explorer::printable(&name);
-                let kinds = kinds.list(", ");
+                let kinds = fault_words(kinds, ", ");
                 eprintln!("{name}: faults not exercised in the first {FAULTS_DUE} cases: {kinds}");
             }
 

@@ -9,6 +9,7 @@ use explorer::{Counterexample, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
 use world::Faults;
+use world::parts::fault_word;
 
 /// The layout of the results table. On a narrow terminal, the least important columns are dropped.
 pub(crate) struct Table {
@@ -109,7 +110,7 @@ fn statistics(report: &Report) -> String {
     let faults: Vec<String> = report
         .faults
         .iter()
-        .map(|(kind, tally)| format!("{kind} {}/{}", tally.effective, tally.drawn))
+        .map(|(kind, tally)| format!("{} {}/{}", fault_word(kind), tally.effective, tally.drawn))
         .collect();
     text.push_str(&format_list("faults with effect / drawn (cases)", &faults));
     let marks: Vec<String> =
@@ -134,7 +135,8 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     let has_statistics = is_verbose() || report.cases == 1 && report.findings.is_empty();
     let mut text = if has_statistics { statistics(report) } else { String::new() };
     if let Some(swept) = report.swept {
-        let kinds: Vec<String> = swept.kinds.iter().map(|kind| kind.to_string()).collect();
+        let kinds: Vec<String> =
+            swept.kinds.iter().map(|kind| fault_word(kind.name()).to_owned()).collect();
         text.push_str(&format_list("faults of the sweep", &kinds));
     }
     for sentence in conclusions(report) {
@@ -176,7 +178,7 @@ pub(crate) fn not_exercised(report: &Report, kinds: Faults) -> String {
         return String::new();
     }
 
-    let names: Vec<String> = kinds.iter().map(|kind| kind.to_string()).collect();
+    let names: Vec<String> = kinds.iter().map(|kind| fault_word(kind.name()).to_owned()).collect();
     format_list("faults not exercised (allowed, but without effect in any case)", &names)
 }
 

@@ -66,16 +66,6 @@ pub(crate) fn pick<T: Copy>(rng: &mut node::Rng, all: &[T]) -> T {
     all[rng.below(all.len() as u64) as usize]
 }
 
-/// Returns the manual's word for the kind of fault with this name. `faults` accepts both.
-pub(crate) fn fault_word(name: &str) -> &str {
-    if name == FaultKind::Cut.name() { "partition" } else { name }
-}
-
-/// Lists kinds of faults in the manual's words.
-pub(crate) fn fault_words(kinds: Faults, separator: &str) -> String {
-    Vec::from_iter(kinds.list(",").split(',').map(fault_word)).join(separator)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,17 +6,15 @@ use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
 use crate::execution;
-use crate::kinds::{
-    AIMED_KINDS, ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS, fault_word, fault_words,
-};
+use crate::kinds::{AIMED_KINDS, ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
 use crate::options::{ClientKind, Options};
 use crate::scenario::sweep::Size;
 use explorer::story::plural;
 use explorer::verbosity::{details, is_verbose};
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
-use world::parts::DiskModel;
 use world::parts::Tag;
+use world::parts::{DiskModel, fault_word, fault_words};
 use world::{EventKind, FaultKind, Faults};
 
 /// The note on a failure whose clients learn only the number of their operations.

@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use world::parts::fault_words;
 
 /// The most neighbors that a test with slow runs tries for all of its saved cases.
 const MAX_SLOW_NEIGHBORS: usize = 32;
@@ -134,7 +135,8 @@ fn explore_scenario(
 
     let missed = explored.report.not_exercised(expected_faults);
     if is_search && explored.verdict().holds() && !missed.is_empty() {
-        println!("{}: faults not exercised: {}", printable(&scenario.name()), missed.list(", "));
+        let kinds = fault_words(missed, ", ");
+        println!("{}: faults not exercised: {kinds}", printable(&scenario.name()));
     }
     explored
 }

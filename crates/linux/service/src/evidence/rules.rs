@@ -6,12 +6,12 @@
 use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
-use crate::kinds::{DESTRUCTIVE, fault_word, fault_words};
+use crate::kinds::DESTRUCTIVE;
 use crate::options::{ClientKind, Options, Varied};
 use explorer::Report;
 use explorer::story::plural;
 use std::cmp::Reverse;
-use world::parts::{STOPPING, ServiceKind};
+use world::parts::{STOPPING, ServiceKind, fault_word, fault_words};
 use world::{FaultKind, Faults, Seed};
 
 /// The fewest cases with a fault, and attempts at an operation, that allow a conclusion.

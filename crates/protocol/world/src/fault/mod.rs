@@ -7,7 +7,7 @@ mod describe;
 pub(crate) mod kind;
 mod place;
 pub(crate) mod service;
-mod set;
+pub(crate) mod set;
 pub(crate) mod syscall;
 pub(crate) mod table;
 

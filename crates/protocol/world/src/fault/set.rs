@@ -137,3 +137,13 @@ impl fmt::Debug for Faults {
         f.debug_set().entries(self.all().map(AnyKind::name)).finish()
     }
 }
+
+/// Returns the manual's word for the kind of fault with this name. `faults` accepts both.
+pub fn fault_word(name: &str) -> &str {
+    if name == FaultKind::Cut.name() { "partition" } else { name }
+}
+
+/// Lists kinds of faults in the manual's words.
+pub fn fault_words(kinds: Faults, separator: &str) -> String {
+    Vec::from_iter(kinds.list(",").split(',').map(fault_word)).join(separator)
+}

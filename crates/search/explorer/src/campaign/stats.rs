@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use world::parts::fault_word;
 use world::{Faults, Uses};
 
 /// The statistics of one mark: how many cases reached it, and how many cases ran before the first
@@ -308,6 +309,7 @@ impl Stats {
         let unused = self.unused_kinds();
         for (kind, tally) in world::FaultKind::ALL.iter().zip(&self.faults) {
             if tally.drawn >= 100 && tally.effective == 0 && !unused.has(*kind) {
+                let kind = fault_word(kind.name());
                 let drawn = tally.drawn;
                 reasons.push(format!(
                     "{kind} was drawn in {drawn} cases without effect: exercise what it hits, \

@@ -5,7 +5,6 @@ use crate::evidence::recovery::{Asked, RequiredCall, Response};
 use crate::execution::state::agenda::{Due, FIRST_STOP};
 use crate::execution::state::faults::{ServiceFaults, Started};
 use crate::execution::state::{SharedRun, State, ip};
-use crate::kinds::fault_words;
 use crate::scenario::anchors;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};
@@ -13,7 +12,7 @@ use checkers::Verdict;
 use kernel::{Action, ConnectionFault, Loss, NameFault, Trigger, control};
 use node::NodeId;
 use std::time::Duration;
-use world::parts::{Cluster as _, ServiceKind, Syscall, boot_later, nanos};
+use world::parts::{Cluster as _, ServiceKind, Syscall, boot_later, fault_words, nanos};
 use world::{Edge, EventKind, Origin};
 
 /// The number of the first address that a machine moves to.

@@ -7,13 +7,12 @@
 use crate::execution::faults::exposure::is_stall;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
-use crate::kinds::fault_word;
 use crate::scenario::event::EventData;
 use crate::scenario::{anchors, faults};
 use explorer::engine::Meaning;
 use node::NodeId;
 use std::collections::BTreeSet;
-use world::parts::{AnyKind, Tag};
+use world::parts::{AnyKind, Tag, fault_word};
 use world::{EventKind, FaultKind, Origin, TraceEvent};
 
 impl State {

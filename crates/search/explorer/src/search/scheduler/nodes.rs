@@ -172,11 +172,11 @@ impl Scheduler {
                 .losable
                 .0
                 .iter()
-                .map(|&node| (node, Kind::Retire { node: node }))
+                .map(|&node| (node, Kind::Retire { node }))
                 .collect(),
             false => (0..self.nodes)
                 .map(NodeId)
-                .map(|node| (node, Kind::Crash { node: node, down }))
+                .map(|node| (node, Kind::Crash { node, down }))
                 .collect(),
         };
         run.interrupt(kinds, self.rng.below(1 << 16));
