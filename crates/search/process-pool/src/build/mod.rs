@@ -103,8 +103,9 @@ impl Program<'_> {
     fn build_command(&self) -> Result<Command, Error> {
         let mut cargo = Command::new("cargo");
         cargo.current_dir(checkout()?).args(["build", "--profile", self.profile()]);
-        // Without `--package`, dependencies keep the features that they have in an ordinary build.
-        if self.madsim {
+        // Without `--package`, the command line's dependencies keep the features that they have in
+        // an ordinary build. Any other package must be named: it may not be a default member.
+        if self.package != "cli" {
             cargo.args(["--package", self.package]);
         }
         for feature in self.features {
@@ -196,6 +197,19 @@ fn evict(directory: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
     use std::time::{Duration, UNIX_EPOCH};
+
+    #[test]
+    fn only_the_command_line_is_built_without_naming_its_package() -> Result<(), Error> {
+        for (package, is_named) in [("cli", false), ("observe", true), ("engine-madsim", true)] {
+            let program =
+                Program { package, bin: "program", features: &[], madsim: false, scenarios: None };
+
+            let cargo = program.build_command()?;
+
+            assert_eq!(cargo.get_args().any(|word| word == "--package"), is_named, "{package}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn the_oldest_builds_are_evicted() -> io::Result<()> {

@@ -167,17 +167,12 @@ impl Scheduler {
         }
         let down = Duration::from_nanos(self.times.trouble >> self.pick(&[0, 2, 4]));
         let kinds = match is_permanent {
-            true => self
-                .faults
-                .losable
-                .0
-                .iter()
-                .map(|&node| (node, Kind::Retire { node }))
-                .collect(),
-            false => (0..self.nodes)
-                .map(NodeId)
-                .map(|node| (node, Kind::Crash { node, down }))
-                .collect(),
+            true => {
+                self.faults.losable.0.iter().map(|&node| (node, Kind::Retire { node })).collect()
+            }
+            false => {
+                (0..self.nodes).map(NodeId).map(|node| (node, Kind::Crash { node, down })).collect()
+            }
         };
         run.interrupt(kinds, self.rng.below(1 << 16));
         self.faults.losable.1 -= u16::from(is_permanent);
