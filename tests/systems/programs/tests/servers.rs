@@ -75,7 +75,8 @@ async fn etcd_alone(trial: Trial) -> Verdict {
 }
 
 /// A power loss while a server replaces its epoch files can keep it from starting again: the files
-/// disagree, or the temporary one is empty. Any other exit fails the test.
+/// disagree, or the temporary one is empty. So can a crash that leaves a new transaction log
+/// without its header (ZOOKEEPER-2332). Any other exit fails the test.
 #[tribunal::test(
     seeds = 20,
     calls = 10,
@@ -90,6 +91,10 @@ async fn etcd_alone(trial: Trial) -> Verdict {
     ignore(
         signature = "service / ended / zk, status 1 java.io.IOException: Found null in",
         message = "currentEpoch.tmp"
+    ),
+    ignore(
+        signature = "service / ended / zk, status 1 java.io.EOFException",
+        message = "FileHeader.deserialize"
     )
 )]
 async fn zookeeper_fenced_lock(trial: Trial) -> Verdict {
