@@ -100,7 +100,8 @@ fn uses_libc_malloc(own_code: &Range<u64>) -> bool {
 /// Returns whether `malloc` hands out the block that Rust has just freed.
 fn malloc_reuses_a_box() -> bool {
     const SIZE: usize = 200;
-    let block = black_box(Box::new([0_u8; SIZE]));
+    // An optimized build would get a box of zeros from `calloc`, which never takes from the cache.
+    let block = black_box(Box::<[u8; SIZE]>::new_uninit());
     let freed = block.as_ptr().addr();
     drop(block);
 
