@@ -34,7 +34,11 @@ check_packages() {
   (cd "$work/my-protocol" && fix_planted_bug)
   (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
-  for service in templates/own-{service,store,service-axum} services/{payments,bore,sqlite,raft-kv}; do
+  # The template optimizes the kernel, which must still recognize the default allocator.
+  (cd examples/templates/own-service && time cargo test -- --nocapture) | tee "$work/service"
+  if grep 'own allocator' "$work/service"; then fail 'the default allocator was not recognized'; fi
+
+  for service in templates/own-{store,service-axum} services/{payments,bore,sqlite,raft-kv}; do
     (cd "examples/$service" && time cargo test)
   done
   (enter_copy tests/conformance/tonic && time cargo test)
