@@ -71,6 +71,9 @@ check_lint() {
   # changes every crate, so this needs a directory of its own.
   RUSTFLAGS='--cfg madsim' cargo check --package tribunal --no-default-features --locked \
     --features services,stores --target-dir "$target/madsim"
+
+  # A fuzz target's build has no features.
+  cargo check --package tribunal --no-default-features --locked
 }
 
 # `lint` has all of Tribunal's features on. This is the build that most users start with.
