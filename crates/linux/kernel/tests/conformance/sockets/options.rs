@@ -66,7 +66,10 @@ fn integer_options_read_back() {
             }
             for (level, name) in each(FIXED).chain(each(TUNABLE)) {
                 let fd = socket(family, kind).unwrap();
-                let results = [1, 0, 3, 255, 256, 40_000]
+                // Linux 6.12 and 6.18 have different limits for the time to defer, of many hours.
+                let large =
+                    if (level, name) == (IPPROTO_TCP, TCP_DEFER_ACCEPT) { 4000 } else { 40_000 };
+                let results = [1, 0, 3, 255, 256, large]
                     .map(|value| (fd.set(level, name, &[value]), fd.get(level, name)));
                 see!(log: (family, kind, level, name, results));
             }
