@@ -173,8 +173,10 @@ fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
         "--package",
         "explorer",
     ]);
-    let target = process_pool::build::target_directory().ok_or("no target directory")?;
-    process_pool::build::with_madsim(&mut cargo, &target)?;
+    // Cargo marks a target directory only if it has created it, so the mark may be missing.
+    let scratch = std::path::Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let target = scratch.parent().ok_or("no target directory")?;
+    process_pool::build::with_madsim(&mut cargo, target)?;
     let output = cargo.args(arguments).output()?;
     if output.status.success() {
         return Ok(());
