@@ -53,3 +53,16 @@ fn a_pass_names_the_faults_that_it_has_not_exercised() {
     let lines = json(&typed(&format!("{explore} --json"), &project).exits(0));
     assert_eq!(lines[0]["not_exercised"], serde_json::json!([]));
 }
+
+#[test]
+fn a_report_says_partition_where_its_json_says_cut() {
+    let project = scratch_dir("partition");
+    let explore = "explore register --seeds 200";
+
+    let report = typed(&format!("{explore} --verbose"), &project).exits(0).out;
+    let words: Vec<_> = report.split_whitespace().collect();
+    assert!(words.contains(&"partition") && !words.contains(&"cut"), "{report}");
+
+    let lines = json(&typed(&format!("{explore} --json"), &project).exits(0));
+    assert!(lines[0]["faults"]["cut"]["effective"].as_u64() > Some(0), "{}", lines[0]);
+}
