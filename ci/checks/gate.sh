@@ -21,8 +21,8 @@ check_lint() {
     examples/systems/{python-workers,sagas}/*.sh tests/conformance/{arm64,like-docker}/*.sh
   shellcheck --severity error --shell bash tests/systems/verdicts/*/*.sh tests/systems/{outages,clusters}/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
-  local saved=(tests/saved-systems/{journeys,no-recovery,requests,reset,statement})
-  shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,journeys,no-recovery,reset}/*.sh
+  local saved=(tests/saved-systems/{clusters,journeys,no-recovery,requests,reset,statement})
+  shellcheck --shell bash tests/saved-systems/{.,clusters,compose,dotenv,image,journeys,no-recovery,reset}/*.sh
 
   # The Python programs, against the types of their packages.
   local programs=(examples/{templates/{own-programs,maelstrom},deposits,systems/python-workers})
@@ -178,17 +178,18 @@ find_compose() {
 # The directories of tests/saved-systems, with the program that `cargo test` has built.
 check_saved() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
-  need /usr/lib/postgresql /usr/bin/{curl,node,python3} busybox
-  cargo test --workspace --test saved_plain
+  need /usr/lib/postgresql /usr/bin/{curl,node,python3} busybox cc
+  cargo test --workspace --test={saved_plain,saved_closure}
   cargo build --bin tribunal
   find_compose
   export TRIBUNAL_CACHE=$work/cache
   cp -R tests/saved-systems "$work"
   cd "$work/saved-systems"
   ./image.sh busybox.tar
+  cc -pthread instruction/counter.c -o instruction/counter
 
   local tribunal=$target/debug/tribunal case system
-  for case in {*,requests/*,journeys/*}/tests/repros/*/*.toml; do
+  for case in {*,requests/*,journeys/*,clusters/*}/tests/repros/*/*.toml; do
     system=${case%/tests/repros/*}
     if [ -e "$system/compose.yaml" ] && ! has_compose; then
       skip_part "$system needs Docker Compose 2 or micromamba"
