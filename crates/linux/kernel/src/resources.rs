@@ -77,6 +77,8 @@ impl Resources {
 
 /// The mask of a machine's two cores.
 pub(crate) const ALL_CORES: u8 = 0b11;
+/// The timer slack of a machine's first thread, in nanoseconds.
+pub(crate) const DEFAULT_SLACK: usize = 50_000;
 
 /// A thread's scheduling attributes. They are validated, inherited and read back, but do not affect
 /// the order in which threads run.
@@ -89,7 +91,10 @@ pub(crate) struct Attributes {
     /// The real-time priority.
     pub(crate) priority: i32,
     pub(crate) io_priority: i32,
+    /// How late a short sleep ends, in nanoseconds.
     pub(crate) timer_slack: usize,
+    /// The slack with which the thread started, and to which a reset returns.
+    pub(crate) inherited_slack: usize,
     /// The policy of `PR_MCE_KILL`.
     pub(crate) memory_error_policy: usize,
 }
@@ -102,7 +107,8 @@ impl Default for Attributes {
             policy: libc::SCHED_OTHER,
             priority: 0,
             io_priority: 0,
-            timer_slack: 50_000,
+            timer_slack: DEFAULT_SLACK,
+            inherited_slack: DEFAULT_SLACK,
             memory_error_policy: libc::PR_MCE_KILL_DEFAULT as usize,
         }
     }
@@ -114,7 +120,8 @@ impl Attributes {
         self.affinity.trailing_zeros()
     }
 
-    pub(crate) fn inherited(self) -> Self {
+    pub(crate) fn inherited(mut self) -> Self {
+        self.inherited_slack = self.timer_slack;
         if self.policy & libc::SCHED_RESET_ON_FORK == 0 {
             return self;
         }

@@ -129,7 +129,7 @@ pub(crate) struct Thread {
     idle_calls: u32,
     /// Its CPU time at its last call that has neither read a clock nor yielded.
     pub(crate) cpu_at_work: u64,
-    /// The number of short sleeps since its last other call.
+    /// The number of short sleeps since its last other call. Only old cases count them.
     pub(crate) short_sleeps: usize,
     /// What it runs until its next system call, and the number of the call that has begun that.
     pub(crate) stretch: Stretch,

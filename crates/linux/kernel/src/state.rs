@@ -67,6 +67,9 @@ pub struct Config {
     pub is_old_case: bool,
     /// Whether a program's short sleeps end on time, without timer slack, as in earlier releases.
     pub exact_sleeps: bool,
+    /// Whether consecutive short sleeps get up to 16 times their timer slack, and a reset of the
+    /// slack ignores the inherited value, as in earlier releases.
+    pub growing_slack: bool,
     /// Whether `io_setup` fails with `ENOSYS`, as in earlier releases.
     pub lacks_aio: bool,
     /// The calls that fail with an error of this name where they are not modeled. Each is a system

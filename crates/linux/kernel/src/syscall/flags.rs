@@ -168,8 +168,8 @@ tables! {
         PR_SET_TSC 26 Modeled, "It can stay readable. Turning it off is unknown.";
         PR_GET_SECUREBITS 27 Stored, "It shows `PR_SET_KEEPCAPS`.";
         PR_SET_SECUREBITS 28 Modeled, "It needs `CAP_SETPCAP`. Only `SECBIT_KEEP_CAPS` exists.";
-        PR_SET_TIMERSLACK 29 Stored, "A timer may always fire on time.";
-        PR_GET_TIMERSLACK 30 Stored, "It reads the slack.";
+        PR_SET_TIMERSLACK 29 Modeled, "A program's short sleeps end late by the slack.";
+        PR_GET_TIMERSLACK 30 Modeled, "It reads the slack.";
         PR_TASK_PERF_EVENTS_DISABLE 31 NoEffect, "No process has performance counters.";
         PR_TASK_PERF_EVENTS_ENABLE 32 NoEffect, "No process has performance counters.";
         PR_MCE_KILL 33 Stored, "Memory never fails.";

@@ -17,9 +17,9 @@ const TSC_TIME: u64 = 10;
 /// The lengths of the sleeps that get timer slack, in nanoseconds. It would add at most 5 % to a
 /// longer one, which therefore keeps its round time.
 const SHORT_SLEEPS: Range<u64> = 1..1_000_000;
-/// How late consecutive short sleeps end, in multiples of their thread's timer slack. The last
-/// factor repeats, and keeps the default slack below a millisecond.
-const SLACK_FACTORS: [u64; 3] = [1, 4, 16];
+/// How late consecutive short sleeps end under [`Config::growing_slack`](crate::Config), in
+/// multiples of their thread's timer slack. The last factor repeats.
+const GROWING_SLACK: [u64; 3] = [1, 4, 16];
 
 fn is_wall(clock: i32) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
@@ -134,12 +134,10 @@ impl Kernel {
         yields
     }
 
-    /// Counts a thread's relative sleep, and returns how many nanoseconds late it ends.
+    /// Returns how many nanoseconds late a thread's relative sleep ends.
     ///
-    /// On Linux, a sleep ends late by its thread's timer slack, 50 µs by default, and on a busy
-    /// host later still. Here a program's short sleep ends later if its thread has only slept
-    /// before it. Such a thread is polling its memory, and every wake-up costs two switches of real
-    /// processes. For example, Go's runtime sleeps for 20 µs at a time while a timer is overdue.
+    /// On Linux, a sleep ends late by up to its thread's timer slack, 50 µs by default. A longer
+    /// delay would fail a correct program that counts its ticks.
     fn delay_sleep(&mut self, id: ThreadId, nanos: u64) -> u64 {
         let has_slack = !self.config.exact_sleeps && self.programs.find(id).is_some();
         let thread = &mut self.scheduler.threads[id];
@@ -148,9 +146,14 @@ impl Kernel {
             return 0;
         }
 
-        let factor = SLACK_FACTORS[thread.short_sleeps.min(SLACK_FACTORS.len() - 1)];
+        let slack = thread.attributes.timer_slack as u64;
+        if !self.config.growing_slack {
+            return slack;
+        }
+
+        let factor = GROWING_SLACK[thread.short_sleeps.min(GROWING_SLACK.len() - 1)];
         thread.short_sleeps += 1;
-        (thread.attributes.timer_slack as u64).saturating_mul(factor)
+        slack.saturating_mul(factor)
     }
 
     /// Reads a thread's time-stamp counter, which runs at 1 GHz.

@@ -16,7 +16,7 @@ use crate::job::{Job, Server};
 use crate::options::{NOON, Options};
 use crate::protocol::{Detail, Ran, Shown};
 use crate::scenario::anchors::Insight;
-use crate::scenario::config::Settings;
+use crate::scenario::config::{Rule, Settings};
 use crate::scenario::{FirstRun, Service, starts, sweep, vary};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
@@ -329,7 +329,8 @@ fn configure(
     Job { case, options, detail, deadline, snapshots, .. }: &Job,
     shown: &Shown,
 ) -> Config {
-    let (start, is_old) = (starts::of(case), Settings::of(&case.nodes).revision == 0);
+    let start = starts::of(case);
+    let settings = Settings::of(&case.nodes);
     let (network, sync) = match options.client_kind.is_system() || start.is_some() {
         true => Default::default(),
         false => (case.network.clone(), case.sync),
@@ -338,22 +339,21 @@ fn configure(
         seed: start.and_then(|start| start.seed).unwrap_or(case.seed.0),
         network,
         sync,
-        call_time: Settings::of(&case.nodes)
-            .call_time_ns
-            .map(|time| Duration::from_nanos(time.into())),
+        call_time: settings.call_time_ns.map(|time| Duration::from_nanos(time.into())),
         deadline: *deadline,
         backtraces: *detail == Detail::Sources,
         snapshots: snapshots.is_some(),
         logs_effects: true,
-        logs_locked_reads: options.requests.is_some() && Settings::of(&case.nodes).revision >= 4,
+        logs_locked_reads: options.requests.is_some() && settings.revision >= 4,
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),
-        label_mask: Some(Secrets::for_labels(options, Settings::of(&case.nodes).revision)),
-        is_old_case: is_old,
-        exact_sleeps: Settings::of(&case.nodes).revision < 3,
-        lacks_aio: Settings::of(&case.nodes).revision < 3,
-        date: Settings::of(&case.nodes).start_date(options.resumes_at),
+        label_mask: Some(Secrets::for_labels(options, settings.revision)),
+        is_old_case: settings.revision == 0,
+        exact_sleeps: settings.revision < 3,
+        growing_slack: !settings.follows(Rule::SingleSlack),
+        lacks_aio: settings.revision < 3,
+        date: settings.start_date(options.resumes_at),
         unsimulated: options.unsimulated,
         ..Config::default()
     }

@@ -6,7 +6,7 @@ mod settings;
 
 pub(crate) use preemption::{Instruction, Preemption, Stepping, Stops, draw_stepping};
 pub(crate) use settings::{
-    Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
+    Rule, Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
 };
 
 use super::anchors::Anchor;

@@ -1,7 +1,7 @@
 //! POSIX timers, CPU clocks, and waits across a step of the wall clock.
 
 use super::signals::{block, handle, handled, note, set};
-use super::{TICK, c, see, spawn, zeroed};
+use super::{TICK, c, see, spawn, wait, zeroed};
 use crate::program::{self, compare};
 use libc::{CLOCK_MONOTONIC, CLOCK_PROCESS_CPUTIME_ID, CLOCK_REALTIME, SIGALRM, TIMER_ABSTIME};
 use libc::{itimerspec, siginfo_t, timer_t, timespec};
@@ -210,9 +210,35 @@ fn time_sleep(micros: u64) -> u128 {
     (now(CLOCK_MONOTONIC) - start).as_micros()
 }
 
+/// A busy host delays some sleeps further, so this looks at the shortest.
+#[isolated::test]
+fn repeated_sleeps_get_their_slack_only_once() {
+    compare(|_| {
+        const SLACK_US: u64 = 2000;
+        c!(prctl(libc::PR_SET_TIMERSLACK, SLACK_US * 1000)).unwrap();
+        let times = [200; 50].map(time_sleep);
+        let shortest = *times[2..].iter().min().unwrap();
+        (200..200 + 2 * u128::from(SLACK_US)).contains(&shortest)
+    });
+}
+
+#[isolated::test]
+fn a_reset_restores_the_inherited_slack() {
+    fn reset() -> i32 {
+        c!(prctl(libc::PR_SET_TIMERSLACK, 99_usize)).unwrap();
+        c!(prctl(libc::PR_SET_TIMERSLACK, 0_usize)).unwrap();
+        c!(prctl(libc::PR_GET_TIMERSLACK)).unwrap() as i32
+    }
+    compare(|_| {
+        c!(prctl(libc::PR_SET_TIMERSLACK, 77_usize)).unwrap();
+        let in_thread = scope(|scope| scope.spawn(reset).join().unwrap());
+        (in_thread, wait(spawn(reset)) >> 8)
+    });
+}
+
 /// Linux promises only that a sleep is not early, so there is nothing to compare with.
 #[isolated::test]
-fn short_sleeps_end_later_the_longer_a_thread_polls() {
+fn a_case_keeps_the_slack_of_its_release() {
     let sleep_in_every_way = |_: &_| {
         let polling = [20; 4].map(time_sleep);
         let around_a_long_sleep = [1000, 20].map(time_sleep);
@@ -221,8 +247,12 @@ fn short_sleeps_end_later_the_longer_a_thread_polls() {
         (polling, around_a_long_sleep, with_less_slack)
     };
     if program::begin(sleep_in_every_way) {
-        let expected = ([70, 220, 820, 820], [1000, 70], [30, 60]);
+        let expected = ([70; 4], [1000, 70], [30; 2]);
         assert_eq!(program::simulated(), Some(format!("{expected:#?}")));
+
+        let old_rules = kernel::Config { growing_slack: true, ..kernel::Config::default() };
+        let growing = ([70, 220, 820, 820], [1000, 70], [30, 60]);
+        assert_eq!(program::simulated_with(old_rules, drop), Some(format!("{growing:#?}")));
 
         let old_rules = kernel::Config { exact_sleeps: true, ..kernel::Config::default() };
         let exact = ([20; 4], [1000, 20], [20; 2]);

@@ -46,6 +46,21 @@ pub(crate) struct Settings {
     pub(crate) call_time_ns: Option<u32>,
 }
 
+/// A change in how cases run. Those that were saved before it keep the old behavior.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Rule {
+    /// A sleep gets its timer slack once. Before, consecutive ones got it up to 16 times.
+    SingleSlack,
+}
+
+impl Rule {
+    fn first_revision(self) -> u32 {
+        match self {
+            Self::SingleSlack => 5,
+        }
+    }
+}
+
 /// The settings that a file has outside the first machine's choices.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -81,8 +96,13 @@ impl Settings {
     /// late reading of the state, and a fixed number of attempts after the faults. Before 3,
     /// the short sleeps of programs had no timer slack, and `io_setup` failed with `ENOSYS`. Before
     /// 4, each client of `[requests]` had its own address, a request was repeated before the late
-    /// reading, and no read was an effect.
-    pub(crate) const REVISION: u32 = 4;
+    /// reading, and no read was an effect. Later changes are each a [`Rule`].
+    pub(crate) const REVISION: u32 = 5;
+
+    /// Returns whether the case was drawn under a rule.
+    pub(crate) fn follows(self, rule: Rule) -> bool {
+        self.revision >= rule.first_revision()
+    }
 
     /// Returns the settings of the case with these machines.
     pub(crate) fn of(nodes: &[Config]) -> Self {
