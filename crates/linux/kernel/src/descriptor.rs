@@ -406,9 +406,7 @@ impl Kernel {
     }
 
     fn drop_descriptor(&mut self, id: FileId, owner: Pid) {
-        if matches!(self.descriptors.file(id), Ok(OpenFile { kind: Kind::Inode(_), .. })) {
-            self.inode_descriptor_closed(id, owner);
-        }
+        self.unlock_descriptor(id, owner);
         self.release(id);
     }
 
@@ -420,8 +418,9 @@ impl Kernel {
             return;
         };
         self.unwatch(id, &file.watchers);
+        self.unlock_description(id);
         match file.kind {
-            Kind::Inode(handle) => self.release_inode(id, handle, file.flags),
+            Kind::Inode(handle) => self.release_inode(handle, file.flags),
             Kind::Socket(socket) => self.close_socket(socket),
             Kind::Pipe(end) => self.close_pipe(id, end),
             Kind::Inotify(_) => _ = self.remove_watches(id, None),

@@ -72,6 +72,8 @@ pub struct Config {
     pub growing_slack: bool,
     /// Whether `io_setup` fails with `ENOSYS`, as in earlier releases.
     pub lacks_aio: bool,
+    /// Whether a lock on a pipe, a socket or an anonymous file is unknown, as in earlier releases.
+    pub locks_only_files: bool,
     /// The calls that fail with an error of this name where they are not modeled. Each is a system
     /// call, or the text with which a [`Halt`](crate::Halt) names the missing part of one.
     pub unsimulated: &'static [(&'static str, &'static str)],

@@ -1,7 +1,23 @@
 //! Advisory file locks: `flock`, POSIX record locks and open file description locks.
 
-use crate::id::{FileId, Ino, Pid, ThreadId};
+use crate::descriptor::Kind;
+use crate::errno::{Errno, fail};
+use crate::id::{FileId, Id, Ino, Pid, ThreadId};
+use crate::scheduler::Channel;
+use crate::state::Kernel;
 use node::Map;
+
+/// The object that a lock is on. Each is one inode on Linux.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Lockable {
+    Inode(Ino),
+    /// Both ends of the pipe with this index.
+    Pipe(usize),
+    /// One socket. Its peer has locks of its own.
+    Socket(FileId),
+    /// Every `eventfd`, `timerfd`, `signalfd`, epoll and inotify instance of a machine.
+    Anonymous(Id),
+}
 
 /// The owner of a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -16,7 +32,7 @@ pub(crate) enum Owner {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lock {
-    pub(crate) inode: Ino,
+    pub(crate) object: Lockable,
     pub(crate) owner: Owner,
     pub(crate) exclusive: bool,
     pub(crate) start: u64,
@@ -29,7 +45,7 @@ impl Lock {
     pub(crate) const END: u64 = 1 << 63;
 
     fn overlaps(&self, other: &Self) -> bool {
-        self.inode == other.inode && self.start < other.end && other.start < self.end
+        self.object == other.object && self.start < other.end && other.start < self.end
     }
 }
 
@@ -56,7 +72,7 @@ impl Locks {
 
     /// Returns whether a part of a file has a shared lock.
     pub(crate) fn is_shared(&self, inode: Ino) -> bool {
-        self.held.iter().any(|held| held.inode == inode && !held.exclusive)
+        self.held.iter().any(|held| held.object == Lockable::Inode(inode) && !held.exclusive)
     }
 
     /// Returns whether waiting for a POSIX lock would close a cycle of processes that wait for each
@@ -76,9 +92,9 @@ impl Locks {
     /// Takes a lock. It replaces its owner's locks in that range, and merges with adjacent ones.
     pub(crate) fn insert(&mut self, mut lock: Lock) {
         self.remove(&lock);
-        let kind = (lock.inode, lock.owner, lock.exclusive);
+        let kind = (lock.object, lock.owner, lock.exclusive);
         self.held.retain(|held| {
-            let merges = (held.inode, held.owner, held.exclusive) == kind
+            let merges = (held.object, held.owner, held.exclusive) == kind
                 && (held.end == lock.start || held.start == lock.end);
             if merges {
                 (lock.start, lock.end) = (lock.start.min(held.start), lock.end.max(held.end));
@@ -98,7 +114,45 @@ impl Locks {
     }
 
     /// Drops whole locks, and returns whether there were any.
-    pub(crate) fn release(&mut self, released: impl Fn(&Lock) -> bool) -> bool {
+    fn release(&mut self, released: impl Fn(&Lock) -> bool) -> bool {
         self.held.extract_if(.., |lock| released(lock)).count() > 0
+    }
+}
+
+impl Kernel {
+    /// Returns the object that an open file's locks are on. One with `O_PATH` has none.
+    pub(crate) fn lockable(&mut self, id: FileId) -> Result<Lockable, Errno> {
+        let file = self.descriptors.file(id)?;
+        if file.flags & libc::O_PATH != 0 {
+            return fail(libc::EBADF);
+        }
+        Ok(match &file.kind {
+            Kind::Inode(handle) => Lockable::Inode(handle.inode),
+            Kind::Pipe(end) => Lockable::Pipe(end.pipe),
+            Kind::Socket(_) => Lockable::Socket(id),
+            Kind::EventFd(_)
+            | Kind::TimerFd(_)
+            | Kind::SignalFd(_)
+            | Kind::Epoll(_)
+            | Kind::Inotify(_) => Lockable::Anonymous(file.machine),
+        })
+    }
+
+    /// Drops the record locks that a process loses when it closes any descriptor of a file.
+    pub(crate) fn unlock_descriptor(&mut self, file: FileId, owner: Pid) {
+        if let Ok(object) = self.lockable(file) {
+            self.unlock(|lock| lock.object == object && lock.owner == Owner::Process(owner));
+        }
+    }
+
+    /// Drops the locks of an open file description whose last descriptor is closed.
+    pub(crate) fn unlock_description(&mut self, file: FileId) {
+        self.unlock(|lock| [Owner::Description(file), Owner::Flock(file)].contains(&lock.owner));
+    }
+
+    pub(super) fn unlock(&mut self, released: impl Fn(&Lock) -> bool) {
+        if self.fs.locks.release(released) {
+            self.wake_all(Channel::FileLock);
+        }
     }
 }

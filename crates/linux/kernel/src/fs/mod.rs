@@ -27,19 +27,17 @@ mod volumes;
 
 pub(crate) use inode::{Body, Device, Directory, Inode, Mount, VolumeId};
 pub(crate) use inotify::Inotify;
-pub(crate) use locks::{Lock, Owner};
+pub(crate) use locks::{Lock, Lockable, Owner};
 pub(crate) use maps::Map;
 pub(crate) use names::Rename;
 pub(crate) use path::Parent;
 
 use crate::credentials::Ownership;
-use crate::descriptor::Kind;
 use crate::disk::{Disk, DiskFaults, Profile};
 use crate::file::File;
-use crate::id::{FileId, Id, Ino, Pid, Slot};
+use crate::id::{Id, Ino, Pid, Slot};
 use crate::memory::Timespec;
 use crate::os::fingerprint::Observation;
-use crate::scheduler::Channel;
 use crate::state::Kernel;
 use inode::{LinkId, Lower};
 use std::collections::{BTreeMap, BTreeSet};
@@ -314,19 +312,8 @@ impl Kernel {
         Timespec::from_nanos(self.machines[machine.0].clock.wall(self.now))
     }
 
-    /// Handles the close of one of an inode's descriptors, by the process `owner`.
-    pub(crate) fn inode_descriptor_closed(&mut self, file: FileId, owner: Pid) {
-        if let Ok(file) = self.descriptors.file(file)
-            && let Kind::Inode(Handle { inode, .. }) = file.kind
-            && file.flags & libc::O_PATH == 0
-        {
-            self.unlock(|lock| lock.inode == inode && lock.owner == Owner::Process(owner));
-        }
-    }
-
     /// Handles the close of the last descriptor for an open file description of an inode.
-    pub(crate) fn release_inode(&mut self, file: FileId, handle: Handle, flags: i32) {
-        self.unlock(|lock| [Owner::Description(file), Owner::Flock(file)].contains(&lock.owner));
+    pub(crate) fn release_inode(&mut self, handle: Handle, flags: i32) {
         self.fs[handle.inode].opens -= 1;
         self.report_close(handle, flags);
         self.fs.evict(handle.inode);
@@ -345,11 +332,5 @@ impl Kernel {
         self.release_program_maps(pid);
         self.unlock(|lock| lock.owner == Owner::Process(pid));
         self.fs.settings.remove(&pid);
-    }
-
-    fn unlock(&mut self, released: impl Fn(&Lock) -> bool) {
-        if self.fs.locks.release(released) {
-            self.wake_all(Channel::FileLock);
-        }
     }
 }

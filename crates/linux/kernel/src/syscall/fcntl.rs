@@ -43,6 +43,9 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize)
         // The sign bit is `DN_MULTISHOT`, and the others are events.
         (F_NOTIFY, _) if value & i32::MAX == 0 => {}
         (F_NOTIFY | F_SETSIG, _) => return fail(EINVAL),
+        (F_GETLK..=F_SETLKW | F_OFD_GETLK..=F_OFD_SETLKW, _) => {
+            return files::lock_records(call, id, command, Addr(argument));
+        }
         (_, Kind::Inode(_)) => return files::fcntl(call, id, command, argument),
         (F_ADD_SEALS | F_GET_SEALS, _) => return fail(EINVAL),
         _ => return FCNTL.unsupported(command, "on a socket or a pipe"),

@@ -353,6 +353,7 @@ fn configure(
         exact_sleeps: settings.revision < 3,
         growing_slack: !settings.follows(Rule::SingleSlack),
         lacks_aio: settings.revision < 3,
+        locks_only_files: !settings.follows(Rule::LocksOnPipes),
         date: settings.start_date(options.resumes_at),
         unsimulated: options.unsimulated,
         ..Config::default()

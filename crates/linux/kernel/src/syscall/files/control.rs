@@ -2,7 +2,7 @@
 
 use super::{Call, Opened, unsigned};
 use crate::errno::{SysResult, fail, unsupported};
-use crate::fs::{Body, Lock, Owner};
+use crate::fs::{Body, Lock, Lockable, Owner};
 use crate::id::{FileId, local_pid};
 use crate::memory::{Addr, plain};
 use crate::scheduler::Channel;
@@ -16,16 +16,60 @@ plain! {
     }
 }
 
+/// An open file of any kind, as the calls on locks see it.
+#[derive(Clone, Copy)]
+struct LockedFile {
+    object: Lockable,
+    is_readable: bool,
+    is_writable: bool,
+    /// Its position and its length. Both are zero for a pipe or a socket.
+    offset: u64,
+    len: u64,
+}
+
+impl LockedFile {
+    fn of(call: &mut Call<'_>, id: FileId) -> SysResult<Self> {
+        let object = call.kernel.lockable(id)?;
+        let mode = call.kernel.descriptors.file(id)?.flags & libc::O_ACCMODE;
+        let is_readable = matches!(mode, libc::O_RDONLY | libc::O_RDWR);
+        let is_writable = matches!(mode, libc::O_WRONLY | libc::O_RDWR);
+
+        let mut file = Self { object, is_readable, is_writable, offset: 0, len: 0 };
+        if let Lockable::Inode(inode) = object {
+            file.offset = call.handle(id)?.offset;
+            file.len = call.kernel.fs[inode].file().map_or(0, |contents| contents.len());
+        }
+        Ok(file)
+    }
+}
+
+/// Handles the commands for seals and write hints.
 pub(crate) fn fcntl(call: &mut Call<'_>, file: FileId, command: i32, argument: usize) -> SysResult {
-    let (opened, address) = (call.opened(file, libc::EINVAL)?, Addr(argument));
+    let opened = call.opened(file, libc::EINVAL)?;
+    match command {
+        F_ADD_SEALS | F_GET_SEALS => seal(call, opened, command, argument as i32),
+        _ => write_hint(call, opened, command, Addr(argument)),
+    }
+}
+
+/// Handles the commands of `fcntl` for record locks.
+pub(crate) fn lock_records(
+    call: &mut Call<'_>,
+    file: FileId,
+    command: i32,
+    address: Addr,
+) -> SysResult {
+    let locked = LockedFile::of(call, file)?;
+    if call.kernel.config.locks_only_files && !matches!(locked.object, Lockable::Inode(_)) {
+        return FCNTL.unsupported(command, "on a socket or a pipe");
+    }
+
     let owner = match command {
         F_GETLK | F_SETLK | F_SETLKW => Owner::Process(call.pid()),
-        F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => Owner::Description(file),
-        F_ADD_SEALS | F_GET_SEALS => return seal(call, opened, command, argument as i32),
-        _ => return write_hint(call, opened, command, address),
+        _ => Owner::Description(file),
     };
     let request: Flock = call.memory.get(address)?;
-    let lock = decode_lock(call, opened, owner, request)?;
+    let lock = decode_lock(locked, owner, request)?;
     if owner == Owner::Description(file) && request.pid != 0 {
         return fail(libc::EINVAL);
     }
@@ -36,8 +80,8 @@ pub(crate) fn fcntl(call: &mut Call<'_>, file: FileId, command: i32, argument: u
         }
         (F_GETLK | F_OFD_GETLK, _) => fail(libc::EINVAL),
         (_, libc::F_UNLCK) => Ok(release(call, &lock)),
-        (_, libc::F_RDLCK) if !opened.is_readable() => fail(libc::EBADF),
-        (_, libc::F_WRLCK) if !opened.is_writable() => fail(libc::EBADF),
+        (_, libc::F_RDLCK) if !locked.is_readable => fail(libc::EBADF),
+        (_, libc::F_WRLCK) if !locked.is_writable => fail(libc::EBADF),
         (_, libc::F_RDLCK | libc::F_WRLCK) => {
             acquire(call, lock, matches!(command, F_SETLKW | F_OFD_SETLKW))
         }
@@ -76,16 +120,11 @@ fn write_hint(call: &mut Call<'_>, opened: Opened, command: i32, address: Addr) 
     Ok(0)
 }
 
-fn decode_lock(
-    call: &mut Call<'_>,
-    opened: Opened,
-    owner: Owner,
-    request: Flock,
-) -> SysResult<Lock> {
+fn decode_lock(locked: LockedFile, owner: Owner, request: Flock) -> SysResult<Lock> {
     let base = match i32::from(request.whence) {
         libc::SEEK_SET => 0,
-        libc::SEEK_CUR => opened.offset,
-        libc::SEEK_END => call.kernel.fs[opened.inode].file().map_or(0, |file| file.len()),
+        libc::SEEK_CUR => locked.offset,
+        libc::SEEK_END => locked.len,
         _ => return fail(libc::EINVAL),
     };
     let Some(anchor) = request.start.checked_add(base as i64) else { return fail(libc::EOVERFLOW) };
@@ -99,7 +138,7 @@ fn decode_lock(
         return fail(libc::EOVERFLOW);
     }
     let exclusive = i32::from(request.kind) == libc::F_WRLCK;
-    Ok(Lock { inode: opened.inode, owner, exclusive, start, end })
+    Ok(Lock { object: locked.object, owner, exclusive, start, end })
 }
 
 /// Returns the answer of `F_GETLK`.
@@ -129,16 +168,17 @@ pub(crate) fn flock(call: &mut Call<'_>, fd: i32, operation: i32) -> SysResult {
 }
 
 fn lock_whole_file(call: &mut Call<'_>, file: FileId, operation: i32, wait: bool) -> SysResult {
-    if call.handle(file).is_err() {
+    let locked = LockedFile::of(call, file)?;
+    if call.kernel.config.locks_only_files && !matches!(locked.object, Lockable::Inode(_)) {
         return unsupported("flock on a socket or a pipe");
     }
-    let opened = call.opened(file, libc::EBADF)?;
+
     let (owner, exclusive) = (Owner::Flock(file), operation == libc::LOCK_EX);
-    let lock = Lock { inode: opened.inode, owner, exclusive, start: 0, end: Lock::END };
+    let lock = Lock { object: locked.object, owner, exclusive, start: 0, end: Lock::END };
     if operation == libc::LOCK_UN {
         return Ok(release(call, &lock));
     }
-    if !opened.is_readable() && !opened.is_writable() {
+    if !locked.is_readable && !locked.is_writable {
         return fail(libc::EBADF);
     }
     // A conversion is not atomic: the old lock is dropped even if the new one is not granted.

@@ -51,12 +51,14 @@ pub(crate) struct Settings {
 pub(crate) enum Rule {
     /// A sleep gets its timer slack once. Before, consecutive ones got it up to 16 times.
     SingleSlack,
+    /// Every kind of descriptor can be locked. Before, a test could assume an error for that.
+    LocksOnPipes,
 }
 
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
-            Self::SingleSlack => 5,
+            Self::SingleSlack | Self::LocksOnPipes => 5,
         }
     }
 }
