@@ -46,6 +46,9 @@ plain! {
     }
 }
 
+/// The number of events that a machine's contexts can ask for together: `fs.aio-max-nr`.
+pub(crate) const MAX_EVENTS: u32 = 65_536;
+
 /// The offsets of two fields of [`RingHeader`].
 const HEAD_OFFSET: usize = 8;
 const TAIL_OFFSET: usize = 12;
@@ -53,8 +56,8 @@ const TAIL_OFFSET: usize = 12;
 /// How far a call of `io_submit` has come.
 #[derive(Default)]
 pub(crate) struct Submission {
-    /// The number of its requests that have completed.
-    pub(crate) completed: usize,
+    /// The number of its requests that have completed or are queued.
+    pub(crate) submitted: usize,
     /// The request that it has accepted and is carrying out.
     pub(crate) current: Option<Request>,
 }
@@ -64,6 +67,9 @@ pub(crate) struct Submission {
 pub(crate) struct Request {
     pub(crate) address: Addr,
     pub(crate) iocb: Iocb,
+    /// The id of its context.
+    pub(crate) context: Addr,
+    pub(crate) file: FileId,
     /// The counter that its completion increments.
     pub(crate) eventfd: Option<FileId>,
 }

@@ -11,7 +11,7 @@ pub use addresses::{add_alias, ip, masquerade};
 pub use damage::{resume_syncs, rot, stall_syncs};
 pub use threads::{
     clear_schedule, has_deadlocked, is_idle, preempted_calls, preempted_places, preemptions,
-    set_schedule, use_exact_sleeps, watch_for_deadlock,
+    set_schedule, use_old_timing, watch_for_deadlock,
 };
 
 use crate::disk::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};

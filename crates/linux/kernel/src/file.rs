@@ -4,6 +4,7 @@ use crate::disk::{PAGE, Pages, Write};
 use crate::errno::{Errno, Stop, SysResult};
 use crate::os::files::{self as host, MemoryFile};
 use std::io;
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
@@ -56,6 +57,14 @@ impl File {
         let stored = self.pages.stored().len() as u64 * PAGE;
         let reserved = if self.host.is_some() { self.len() } else { self.reserved };
         stored.max(reserved.next_multiple_of(PAGE))
+    }
+
+    /// Returns whether a range of bytes is within the file, and has its blocks.
+    pub(crate) fn has_blocks(&self, bytes: Range<u64>) -> bool {
+        let first_unreserved = bytes.start.max(self.reserved);
+        bytes.end <= self.len()
+            && (bytes.end <= first_unreserved
+                || self.seek(first_unreserved, true) >= Some(bytes.end))
     }
 
     /// Returns at most `limit` bytes from `offset`.

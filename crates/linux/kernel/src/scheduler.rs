@@ -137,6 +137,36 @@ pub(crate) struct Thread {
     pub(crate) visits: Visits,
 }
 
+impl Thread {
+    pub(crate) fn new(machine: Id, ordinal: u32) -> Self {
+        Self {
+            machine,
+            ordinal,
+            host_id: 0,
+            status: Status::Runnable,
+            is_stopped: false,
+            attributes: Attributes::default(),
+            is_parent: false,
+            cpu: 0,
+            timed_out: false,
+            timer: None,
+            futex_value: 0,
+            wall_reads: (0, 0),
+            shielded: false,
+            interrupted: false,
+            calls: 0,
+            last_call: None,
+            slice: 0,
+            idle_calls: 0,
+            cpu_at_work: 0,
+            short_sleeps: 0,
+            stretch: Stretch::default(),
+            stretch_call: None,
+            visits: Visits::default(),
+        }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Scheduler {
     /// The nanoseconds in which no thread could run, since they last counted as progress.
@@ -170,31 +200,7 @@ impl Kernel {
         let ordinal = self.machines[machine.0].threads;
         self.machines[machine.0].threads += 1;
         let id = self.scheduler.threads.len();
-        self.scheduler.threads.push(Thread {
-            machine,
-            ordinal,
-            host_id: 0,
-            status: Status::Runnable,
-            is_stopped: false,
-            attributes: Attributes::default(),
-            is_parent: false,
-            cpu: 0,
-            timed_out: false,
-            timer: None,
-            futex_value: 0,
-            wall_reads: (0, 0),
-            shielded: false,
-            interrupted: false,
-            calls: 0,
-            last_call: None,
-            slice: 0,
-            idle_calls: 0,
-            cpu_at_work: 0,
-            short_sleeps: 0,
-            stretch: Stretch::default(),
-            stretch_call: None,
-            visits: Visits::default(),
-        });
+        self.scheduler.threads.push(Thread::new(machine, ordinal));
         self.scheduler.ready.push_back(id);
         self.scheduler.last_readied = Some(id);
         id
@@ -514,7 +520,7 @@ impl Kernel {
         self.programs.find(thread).map_or_else(|| machine.pid(), |task| task.pid)
     }
 
-    /// Iterates over a machine's live threads.
+    /// Iterates over a machine's live threads, except the kernel's workers.
     pub(crate) fn threads_on(&self, here: Id) -> impl Iterator<Item = ThreadId> {
         let threads = self.scheduler.threads.iter().enumerate();
         threads
@@ -523,6 +529,7 @@ impl Kernel {
                     && matches!(thread.status, Status::Runnable | Status::Blocked)
             })
             .map(|(id, _)| id)
+            .filter(|id| !self.programs.workers.busy.contains_key(id))
     }
 
     /// Returns a machine's live thread with this id. A closure's thread also has its real id, which

@@ -72,6 +72,11 @@ pub struct Config {
     pub growing_slack: bool,
     /// Whether `io_setup` fails with `ENOSYS`, as in earlier releases.
     pub lacks_aio: bool,
+    /// Whether `io_submit` carries out all syncs and writes before it returns, and a write with
+    /// `RWF_NOWAIT` always gets `EAGAIN`, as in earlier releases.
+    pub blocking_aio: bool,
+    /// Whether `IOCB_CMD_POLL` is unknown and `/proc/sys/fs/aio-*` missing, as in earlier releases.
+    pub lacks_aio_probes: bool,
     /// Whether a lock on a pipe, a socket or an anonymous file is unknown, as in earlier releases.
     pub locks_only_files: bool,
     /// The calls that fail with an error of this name where they are not modeled. Each is a system

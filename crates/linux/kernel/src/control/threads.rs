@@ -13,9 +13,13 @@ pub fn set_schedule(machine: Id, schedule: Schedule) {
     with_kernel(|kernel| kernel.machines[machine.0].schedule = schedule);
 }
 
-/// Turns [`Config::exact_sleeps`](crate::Config::exact_sleeps) on for the rest of the simulation.
-pub fn use_exact_sleeps() {
-    with_kernel(|kernel| kernel.config.exact_sleeps = true);
+/// Turns on [`Config::exact_sleeps`](crate::Config::exact_sleeps) and
+/// [`Config::blocking_aio`](crate::Config::blocking_aio) for the rest of the simulation.
+pub fn use_old_timing() {
+    with_kernel(|kernel| {
+        kernel.config.exact_sleeps = true;
+        kernel.config.blocking_aio = true;
+    });
 }
 
 /// Ends a machine's preemptions. Returns whether it had a schedule.
@@ -57,7 +61,10 @@ pub fn preempted_places() -> BTreeMap<usize, String> {
 pub fn is_idle(machine: Id) -> bool {
     with_kernel(|kernel| {
         let waiters = &kernel.scheduler.waiters;
-        kernel.threads_on(machine).all(|thread| waiters.iter().any(|(_, waiter)| *waiter == thread))
+        let workers = kernel.programs.workers.busy.keys().copied();
+        let workers = workers.filter(|id| kernel.scheduler.threads[*id].machine == machine);
+        let mut threads = kernel.threads_on(machine).chain(workers);
+        threads.all(|thread| waiters.iter().any(|(_, waiter)| *waiter == thread))
     })
 }
 

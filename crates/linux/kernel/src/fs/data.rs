@@ -75,6 +75,9 @@ impl Kernel {
     /// Changes a regular file, and records that in the log.
     pub(crate) fn write_file(&mut self, here: Id, inode: Ino, write: Write) -> Result<(), Errno> {
         self.fs[inode].file()?.check_seals(&write)?;
+        if !matches!(write, Write::Data { .. }) {
+            self.store_direct_writes(here, inode);
+        }
         self.record_write(here, inode, &write);
         self.report_use(inode, libc::IN_MODIFY);
         self.apply_write(here, inode, write)

@@ -180,7 +180,8 @@ impl Locked {
                     self = self.offer_snapshot();
                 }
                 let Some(next) = self.kernel.next_thread() else { break };
-                if self.kernel.programs.find(next).is_none() {
+                let programs = &self.kernel.programs;
+                if programs.find(next).is_none() && !programs.workers.busy.contains_key(&next) {
                     return (self, next);
                 }
                 self = self.run_program(next);

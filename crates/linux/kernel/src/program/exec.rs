@@ -137,6 +137,7 @@ impl Kernel {
         let here = self.scheduler.threads[thread].machine;
         let Launched { real, registers, space, image, name } = self.launch(here, path, image)?;
         let pid = self.programs.task(thread).pid;
+        self.end_aio(pid);
         for other in self.programs.process(pid).threads.clone() {
             self.release_robust_mutexes(other);
             if other != thread {
@@ -157,7 +158,6 @@ impl Kernel {
             (true, true, 0);
         (process.resources.keeps_capabilities, process.read_time) = (false, super::READ_TIME);
         process.is_loading = true;
-        process.aio_contexts.clear();
         let parent = process.parent;
         self.delete_timers(pid, |id| id >= 0);
         self.close_on_exec(pid);

@@ -25,6 +25,7 @@ mod snapshots;
 mod start;
 mod stops;
 pub(crate) mod timers;
+pub(crate) mod workers;
 
 pub(crate) use exec::Image;
 pub use job::Job;
@@ -91,6 +92,7 @@ pub(crate) struct Programs {
     pub(crate) has_seccomp_filter: bool,
     pub(crate) missing: Missing,
     pub(crate) offers: snapshots::Offers,
+    pub(crate) workers: workers::Workers,
 }
 
 /// The calls that programs have made although they are not modeled.
@@ -554,6 +556,7 @@ impl Kernel {
     /// Kills a process's threads, and releases everything that it holds.
     fn release_process(&mut self, pid: Pid) {
         self.flush_output(pid);
+        self.end_aio(pid);
         if let Some(&first) = self.programs.process(pid).threads.first() {
             self.programs.process(pid).last_name = self.programs.task(first).name;
         }
@@ -565,7 +568,6 @@ impl Kernel {
         self.undo_semaphores(pid);
         self.close_table(pid);
         self.release_program_files(pid);
-        self.programs.process(pid).aio_contexts.clear();
         self.programs.process(pid).suspends_parent = false;
     }
 

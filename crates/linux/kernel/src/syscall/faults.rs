@@ -20,11 +20,20 @@ const LASTING_CALLS: u32 = 1000;
 
 /// Makes one attempt at a system call, with the faults that are placed at it.
 pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -> SysResult {
-    let earlier = call.progress.faults.result.take();
-    let result = earlier.unwrap_or_else(|| match call.kernel.current() {
+    attempt_with(call, number, |call| match call.kernel.current() {
         Some(_) => super::table::dispatch(call, number, registers),
         None => super::signals::dispatch_for_closure(call, number, registers),
-    });
+    })
+}
+
+/// Like [`attempt`], with a handler that is not the table's.
+pub(super) fn attempt_with(
+    call: &mut Call<'_>,
+    number: i64,
+    handler: impl FnOnce(&mut Call<'_>) -> SysResult,
+) -> SysResult {
+    let earlier = call.progress.faults.result.take();
+    let result = earlier.unwrap_or_else(|| handler(call));
     let result = call.apply_assumptions(number, result);
     call.kernel.add_crash_point();
     if !call.progress.faults.stops.is_empty() && matches!(result, Ok(_) | Err(Stop::Error(_))) {

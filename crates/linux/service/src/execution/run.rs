@@ -85,6 +85,7 @@ fn first_run(
         extends_deadline: options.adapts_deadline,
         // As in `time_step`, prepared disks must not depend on the revision.
         exact_sleeps: options.only_prepares,
+        blocking_aio: options.only_prepares,
         ..Config::default()
     };
     let simulation = || {
@@ -353,6 +354,8 @@ fn configure(
         exact_sleeps: settings.revision < 3,
         growing_slack: !settings.follows(Rule::SingleSlack),
         lacks_aio: settings.revision < 3,
+        blocking_aio: !settings.follows(Rule::QueuedAio),
+        lacks_aio_probes: !settings.follows(Rule::AioProbes),
         locks_only_files: !settings.follows(Rule::LocksOnPipes),
         date: settings.start_date(options.resumes_at),
         unsimulated: options.unsimulated,

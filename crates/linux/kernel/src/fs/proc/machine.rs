@@ -1,6 +1,7 @@
 //! The entries of `/proc` and `/sys` that describe a machine. Their counters are always zero.
 
 use super::{Node, TICK, directory, text};
+use crate::aio::MAX_EVENTS;
 use crate::descriptor::Kind;
 use crate::fs::{Mount, VOLUME_MAJOR};
 use crate::id::Id;
@@ -82,7 +83,7 @@ const FIXED: [(&str, &str); 39] = [
 /// The entries that depend on the machine.
 const VARYING: &str = "/proc/mounts /proc/net/tcp /proc/net/tcp6 /proc/net/udp /proc/net/udp6 \
     /proc/net/route /proc/net/unix /proc/sys/kernel/hostname /proc/sys/kernel/random/boot_id \
-    /proc/sys/kernel/random/uuid /proc/uptime";
+    /proc/sys/kernel/random/uuid /proc/uptime /proc/sys/fs/aio-max-nr /proc/sys/fs/aio-nr";
 
 /// Returns the names of the generated entries in a directory.
 pub(super) fn names_in(directory: &str) -> BTreeSet<&'static str> {
@@ -134,6 +135,11 @@ impl Kernel {
                 ))
             }
             "/proc/net/unix" => self.unix_sockets(here),
+            "/proc/sys/fs/aio-max-nr" | "/proc/sys/fs/aio-nr" if self.config.lacks_aio_probes => {
+                return None;
+            }
+            "/proc/sys/fs/aio-max-nr" => text(format!("{MAX_EVENTS}\n")),
+            "/proc/sys/fs/aio-nr" => text(format!("{}\n", self.requested_events(here))),
             "/proc/sys/kernel/hostname" => text(format!("{}\n", machine.hostname)),
             "/proc/sys/kernel/random/boot_id" => {
                 uuid(Rng::at(seed, [here.0 as u64, machine.power_losses.into()]))

@@ -276,6 +276,16 @@ pub(super) fn store(
         check_alignment(opened, offset, bytes.len())?;
         bytes.truncate((call.check_file_size(offset.saturating_add(1))? - offset) as usize);
     }
+    store_checked(call, opened, bytes, at)
+}
+
+/// Like [`store`], for a write whose alignment and size have been checked.
+pub(super) fn store_checked(
+    call: &mut Call<'_>,
+    opened: Opened,
+    mut bytes: Vec<u8>,
+    at: Option<u64>,
+) -> SysResult {
     let count = bytes.len();
     // A retried copy reads its source again, and the source may have shrunk meanwhile.
     let stored = call.progress.faults.stored.min(count);
@@ -341,7 +351,7 @@ fn check_growth(call: &mut Call<'_>, inode: Ino, len: u64) -> SysResult<()> {
 
 /// Ends the simulation at an `O_DIRECT` transfer that is not aligned to sectors. Some file systems
 /// refuse it, and others use the page cache.
-fn check_alignment(opened: Opened, offset: u64, len: usize) -> SysResult<()> {
+pub(super) fn check_alignment(opened: Opened, offset: u64, len: usize) -> SysResult<()> {
     const SECTOR: u64 = 512;
     if opened.has(libc::O_DIRECT) && !(offset | len as u64).is_multiple_of(SECTOR) {
         return unsupported("an O_DIRECT read or write that is not aligned to 512 bytes");

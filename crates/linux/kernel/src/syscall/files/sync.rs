@@ -21,14 +21,19 @@ pub(crate) fn fdatasync(call: &mut Call<'_>, fd: i32) -> SysResult {
 }
 
 fn sync_descriptor(call: &mut Call<'_>, fd: i32, data_only: bool) -> SysResult {
-    with_opened(call, fd, libc::EINVAL, |call, opened @ Opened { inode, .. }| {
-        let target = match call.kernel.fs[inode].body {
-            Body::File(_) => SyncTarget::File { inode, range: None, data_only },
-            Body::Directory(_) => SyncTarget::Directory(inode),
-            _ => return fail(libc::EINVAL),
-        };
+    with_opened(call, fd, libc::EINVAL, |call, opened| {
+        let target = sync_target(call, opened.inode, data_only)?;
         sync_opened(call, opened, &target).map(|()| 0)
     })
+}
+
+/// Returns what `fsync` of an inode covers, or `fdatasync` if `data_only` is set.
+pub(super) fn sync_target(call: &Call<'_>, inode: Ino, data_only: bool) -> SysResult<SyncTarget> {
+    match call.kernel.fs[inode].body {
+        Body::File(_) => Ok(SyncTarget::File { inode, range: None, data_only }),
+        Body::Directory(_) => Ok(SyncTarget::Directory(inode)),
+        _ => fail(libc::EINVAL),
+    }
 }
 
 pub(crate) fn syncfs(call: &mut Call<'_>, fd: i32) -> SysResult {
@@ -70,7 +75,11 @@ pub(crate) fn sync_file_range(
 
 /// Syncs an open file. This also fails if a sync of the same inode through another open file
 /// description has failed since this one was last synced.
-fn sync_opened(call: &mut Call<'_>, opened: Opened, target: &SyncTarget) -> SysResult<()> {
+pub(super) fn sync_opened(
+    call: &mut Call<'_>,
+    opened: Opened,
+    target: &SyncTarget,
+) -> SysResult<()> {
     let succeeded = wait_for_sync(call, target, true)?;
     let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);
     let reported = std::mem::replace(&mut call.handle(opened.id)?.failed_syncs, failures);

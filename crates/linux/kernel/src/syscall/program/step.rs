@@ -29,8 +29,12 @@ impl fmt::Display for ProgramCall {
 }
 
 impl Kernel {
-    /// Advances a program's thread, and returns whether it keeps the processor.
+    /// Advances a program's thread or a worker, and returns whether it keeps the processor.
     pub(crate) fn step_program(&mut self, thread: ThreadId) -> SysResult<bool> {
+        if let Some(worker) = self.programs.workers.busy.remove(&thread) {
+            return self.step_worker(thread, worker).map(|()| false);
+        }
+
         let task = self.programs.task(thread);
         self.descriptors.current = Some(task.pid);
         let state = std::mem::replace(&mut task.state, State::Ready);

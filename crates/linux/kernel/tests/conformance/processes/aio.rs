@@ -1,12 +1,13 @@
 //! Linux's native asynchronous I/O.
 
 use super::signals::{block, handle, note};
-use super::{TICK, c, see, spawn, wait};
+use super::{TICK, c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
+use crate::harness::on_linux;
 use crate::program::{self, compare};
 use kernel::{Config, Loss};
 use std::fs::{self, File, OpenOptions};
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -17,6 +18,7 @@ const PREAD: u16 = 0;
 const PWRITE: u16 = 1;
 const FSYNC: u16 = 2;
 const FDSYNC: u16 = 3;
+const POLL: u16 = 5;
 const PREADV: u16 = 7;
 const PWRITEV: u16 = 8;
 const SYS_IO_PGETEVENTS: i64 = 333;
@@ -75,6 +77,21 @@ fn sync_request(opcode: u16, file: &File) -> Iocb {
 fn create(path: &Path, flags: i32) -> File {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create_new(true).custom_flags(flags).open(path).unwrap()
+}
+
+fn poll_request(fd: i32, events: i16) -> Iocb {
+    Iocb { opcode: POLL, fd, buffer: events as usize, ..Iocb::default() }
+}
+
+/// Creates a durable file of pages that are filled with ones, and opens it with `O_DIRECT`.
+fn create_direct(path: &Path, pages: u64) -> File {
+    let file = create(path, libc::O_DIRECT);
+    let ones = Box::new(Page([1; 4096]));
+    for index in 0..pages {
+        file.write_all_at(&ones.0, index * 4096).unwrap();
+    }
+    file.sync_all().unwrap();
+    file
 }
 
 #[derive(Clone, Copy)]
@@ -278,6 +295,185 @@ fn only_synced_writes_are_durable() {
         NAMES.map(|name| fs::read_to_string(home.join("empty").join(name)).unwrap())
     });
     assert_eq!(contents.unwrap(), ["", "abc", "abc"]);
+}
+
+/// Linux's worker can win the race, but not every time.
+#[isolated::test]
+fn a_sync_completes_after_its_submission() {
+    compare(|root| {
+        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let requests = &mut [sync_request(FSYNC, &file)];
+        (0..20).any(|_| {
+            file.write_all_at(b"abc", 0).unwrap();
+            context.submit(requests).unwrap();
+            context.reap(0, 1, None).unwrap().is_empty() && context.reap(1, 1, None) == Ok(vec![0])
+        })
+    });
+}
+
+/// A test cannot stall the host's disk.
+#[isolated::test]
+fn a_stalled_sync_does_not_block_its_submitter() {
+    let sync_and_write = |root: &Path| {
+        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let write = Iocb { data: 1, ..request(PWRITE, &file, b"abc".as_slice(), 0) };
+        context.submit(&mut [sync_request(FSYNC, &file), write]).unwrap();
+        drop(file);
+        [1, 60].map(|seconds| context.reap(2, 2, Some(Duration::from_secs(seconds))).unwrap())
+    };
+    let stall = |machine| {
+        kernel::control::stall_syncs(machine);
+        kernel::sleep_until(10_000_000_000);
+        assert!(kernel::control::resume_syncs(machine));
+    };
+    if program::begin(sync_and_write) {
+        assert_eq!(program::simulated_while(stall), Some(format!("{:#?}", [[3], [0]])));
+
+        let old_rules = Config { blocking_aio: true, ..Config::default() };
+        let blocked = [vec![0, 3], vec![]];
+        assert_eq!(program::simulated_with(old_rules, stall), Some(format!("{blocked:#?}")));
+    }
+}
+
+/// A test cannot cut the host's power. Linux does not order a sync after the writes in flight.
+#[isolated::test]
+fn a_sync_covers_only_the_direct_writes_that_have_completed() {
+    const NAMES: [&str; 3] = ["hasty", "patient", "flagged"];
+    let write_in_every_way = |root: &Path| {
+        let (context, page) = (Context::new(8).unwrap(), Box::new(Page([7; 4096])));
+        let files = NAMES.map(|name| create_direct(&root.join(name), 1));
+        let [hasty, patient, flagged] =
+            files.each_ref().map(|file| request(PWRITE, file, page.0.as_slice(), 0));
+
+        context.submit(&mut [hasty, sync_request(FDSYNC, &files[0])]).unwrap();
+        context.reap(2, 2, None).unwrap();
+        context.run(patient).unwrap();
+        context.run(sync_request(FDSYNC, &files[1])).unwrap();
+        context.run(Iocb { rw_flags: libc::RWF_DSYNC, ..flagged }).unwrap();
+    };
+    if !program::begin(write_in_every_way) {
+        return;
+    }
+
+    let first_bytes = program::simulate(Config::default(), |machine, home| {
+        kernel::exited(None);
+        kernel::control::lose_power(machine, &Loss::Everything);
+        NAMES.map(|name| fs::read(home.join("empty").join(name)).unwrap()[0])
+    });
+    assert_eq!(first_bytes.unwrap(), [1, 7, 7]);
+}
+
+/// Linux promises no order, so there is nothing to compare with.
+#[isolated::test]
+fn direct_writes_overtake_each_other() {
+    let is_reordered = |root: &Path| {
+        let (context, page) = (Context::new(8).unwrap(), Box::new(Page([7; 4096])));
+        let file = create_direct(&root.join("file"), 2);
+        let first = request(PWRITE, &file, page.0.as_slice(), 0);
+        let requests = &mut [first, Iocb { offset: 4096, len: 512, ..first }];
+        (0..20).any(|_| {
+            context.submit(requests).unwrap();
+            [0; 2].map(|_| context.reap(1, 1, None).unwrap()[0]) == [512, 4096]
+        })
+    };
+    if program::begin(is_reordered) {
+        assert_eq!(program::simulated().as_deref(), Some("true"));
+    }
+}
+
+#[isolated::test]
+fn a_truncation_and_the_end_of_a_process_wait_for_direct_writes() {
+    compare(|root| {
+        let (path, page) = (root.join("file"), Box::new(Page([7; 4096])));
+        let file = create_direct(&path, 2);
+        let write = request(PWRITE, &file, page.0.as_slice(), 0);
+        let status = wait(spawn(|| {
+            Context::new(1).unwrap().submit(&mut [write]).unwrap();
+            c!(raise(libc::SIGKILL)).unwrap() as i32
+        }));
+        let first_byte = fs::read(&path).unwrap()[0];
+
+        let (context, requests) = (Context::new(1).unwrap(), &mut [Iocb { offset: 4096, ..write }]);
+        context.submit(requests).unwrap();
+        file.set_len(512).unwrap();
+        (status, first_byte, context.reap(1, 1, None), file.metadata().unwrap().len())
+    });
+}
+
+#[isolated::test]
+fn only_a_direct_overwrite_needs_no_wait() {
+    let write_in_every_way = |root: &Path| {
+        let (context, page) = (Context::new(8).unwrap(), Box::new(Page([7; 4096])));
+        let file = create_direct(&root.join("file"), 1);
+        file.set_len(8192).unwrap();
+        let buffered = create(&root.join("buffered"), 0);
+        let write = request(PWRITE, &file, page.0.as_slice(), 0);
+        let write = Iocb { rw_flags: libc::RWF_NOWAIT, ..write };
+
+        let into_hole = Iocb { offset: 4096, ..write };
+        let append = Iocb { offset: 8192, ..write };
+        [write, into_hole, append, Iocb { fd: buffered.as_raw_fd(), ..write }]
+            .map(|request| context.run(request))
+    };
+    if !program::begin(write_in_every_way) {
+        return;
+    }
+
+    let expected = [4096, -libc::EAGAIN, -libc::EAGAIN, -libc::EOPNOTSUPP];
+    let expected = expected.map(|result| Ok(i64::from(result)));
+    assert_eq!(program::simulated(), Some(format!("{expected:#?}")));
+
+    // Other file systems have other rules.
+    on_linux(|root| {
+        let mut status: libc::statfs = zeroed();
+        c!(fstatfs(File::open(root).unwrap().as_raw_fd(), &raw mut status)).unwrap();
+        if status.f_type == libc::EXT4_SUPER_MAGIC {
+            assert_eq!(write_in_every_way(root), expected);
+        }
+    });
+}
+
+#[isolated::test]
+fn a_poll_completes_when_its_file_is_ready() {
+    compare(|root| {
+        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let (mut seen, [reader, writer]) = (Vec::new(), pipe());
+        let output = poll_request(writer, libc::POLLOUT);
+        see!(
+            seen,
+            context.run(output),
+            context.run(poll_request(file.as_raw_fd(), libc::POLLIN)),
+            context.run(poll_request(file.as_raw_fd(), libc::POLLPRI)),
+            context.run(Iocb { buffer: 1 << 16, ..output }),
+            context.run(Iocb { len: 1, ..output }),
+        );
+
+        // Linux may report `POLLRDNORM` even if it was not asked for.
+        let input = &mut [poll_request(reader, libc::POLLIN | libc::POLLRDNORM)];
+        let (address, mut event) = (input.as_ptr(), Event::default());
+        let mut cancel = || c!(syscall(libc::SYS_io_cancel, context.0, address, &raw mut event));
+        see!(seen, context.submit(input), context.reap(1, 1, Some(TICK)));
+        see!(seen, write_byte(writer), context.reap(1, 1, None), read_byte(reader));
+        see!(seen, context.submit(input), cancel(), context.reap(1, 1, None), cancel());
+
+        let other = Context::new(1).unwrap();
+        see!(seen, other.submit(input), other.destroy());
+        see!(seen, context.submit(input), c!(close(writer)), context.reap(1, 1, None));
+        seen
+    });
+}
+
+#[isolated::test]
+fn proc_has_the_limit_of_events() {
+    compare(|_| {
+        let read = |name: &str| {
+            let text = fs::read_to_string(Path::new("/proc/sys/fs").join(name)).unwrap();
+            text.trim_end().parse::<usize>().unwrap()
+        };
+        Context::new(8).unwrap();
+        let limit = read("aio-max-nr");
+        ((8..=limit).contains(&read("aio-nr")), Context::new(limit).is_err())
+    });
 }
 
 #[isolated::test]

@@ -131,8 +131,8 @@ impl SharedRun {
     pub(super) fn time_step(&self, node: NodeId, description: &str) -> RunningStep<'_> {
         self.state().setups.running.insert(node, description.to_owned());
 
-        // Saved cases from before timer slack start from this disk too, and need the same bytes.
-        control::use_exact_sleeps();
+        // Cases of earlier releases start from this disk too, and need the same bytes.
+        control::use_old_timing();
 
         // The first run takes no snapshots. It renews its deadline at each offer.
         kernel::offer_snapshot();

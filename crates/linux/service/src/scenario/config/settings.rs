@@ -53,12 +53,17 @@ pub(crate) enum Rule {
     SingleSlack,
     /// Every kind of descriptor can be locked. Before, a test could assume an error for that.
     LocksOnPipes,
+    /// Syncs and direct overwrites complete after `io_submit` has returned. Before, they blocked
+    /// it, and every write with `RWF_NOWAIT` failed.
+    QueuedAio,
+    /// `IOCB_CMD_POLL` and `/proc/sys/fs/aio-*` exist.
+    AioProbes,
 }
 
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
-            Self::SingleSlack | Self::LocksOnPipes => 5,
+            Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,
         }
     }
 }

@@ -1,26 +1,25 @@
 //! The calls of Linux's native asynchronous I/O, which only programs have.
 //!
-//! `io_submit` carries out each request before it returns, as Linux does for buffered files and may
-//! do for direct ones. So a request has the same duration, durability and faults as the
-//! corresponding `preadv2`, `pwritev2` or `fsync`. A write with `RWF_NOWAIT` must not hold up its
-//! caller, so it completes with `EAGAIN`, and the program repeats it on a thread that may wait.
+//! `io_submit` leaves a request in flight if Linux on ext4 does, which [`queue`] decides. It
+//! carries out the others before it returns. Either way, a request has the same durability and
+//! faults as the corresponding `preadv2`, `pwritev2` or `fsync`.
+
+mod queue;
 
 use super::data::{read_at, with_flags, write_at};
 use super::sync::{fdatasync, fsync};
 use super::{Call, Opened, unsigned};
-use crate::aio::{Context, IoEvent, Iocb, Request, Submission};
+use crate::aio::{Context, IoEvent, Iocb, MAX_EVENTS, Request, Submission};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::fs::Body;
 use crate::id::FileId;
 use crate::memory::{Addr, Buffers, Mapping, Plain, Timespec};
 use crate::progress::Progress;
-use crate::readiness::IN;
+use crate::readiness::{ERR, Events, HUP, IN};
 use crate::scheduler::Channel;
 use crate::syscall::io::with_file;
 
-/// The number of events that a machine's contexts can ask for together: `fs.aio-max-nr`.
-const MAX_EVENTS: u32 = 65_536;
 /// The number of events above which Linux takes a single context's for a mistake.
 const ABSURD_EVENTS: u32 = 1 << 22;
 
@@ -46,10 +45,7 @@ pub(crate) fn io_setup(call: &mut Call<'_>, events: u32, id: Addr) -> SysResult 
         return fail(libc::EINVAL);
     }
 
-    let processes = call.kernel.programs.processes.values();
-    let neighbors = processes.filter(|process| process.machine == call.here);
-    let contexts = neighbors.flat_map(|process| process.aio_contexts.values());
-    if contexts.map(|context| context.requested).sum::<u32>() + events > MAX_EVENTS {
+    if call.kernel.requested_events(call.here) + events > MAX_EVENTS {
         return fail(libc::EAGAIN);
     }
 
@@ -70,6 +66,7 @@ pub(crate) fn io_destroy(call: &mut Call<'_>, id: Addr) -> SysResult {
     let pid = call.pid();
     let Context { requested, in_flight, .. } = *find_context(call, id)?;
     if in_flight > 0 {
+        call.kernel.cancel_polls(pid, id, None);
         return call.block_uninterruptibly(&[Channel::Aio(pid)], None);
     }
 
@@ -79,11 +76,13 @@ pub(crate) fn io_destroy(call: &mut Call<'_>, id: Addr) -> SysResult {
     call.kernel.programs.task(call.thread).real.call(libc::SYS_munmap, arguments)
 }
 
-/// Fails as on Linux, which cannot cancel a read, a write or a sync of a file.
+/// Cancels a poll, and then fails with `EINPROGRESS`, because its event still comes through the
+/// ring. Linux cannot cancel a read, a write or a sync of a file.
 pub(crate) fn io_cancel(call: &mut Call<'_>, id: Addr, request: Addr) -> SysResult {
     find_context(call, id)?;
     call.memory.get::<Iocb>(request)?;
-    fail(libc::EINVAL)
+    let is_cancelled = call.kernel.cancel_polls(call.pid(), id, Some(request));
+    fail(if is_cancelled { libc::EINPROGRESS } else { libc::EINVAL })
 }
 
 /// Also handles `io_pgetevents`, whose signal mask `program::interrupts` applies.
@@ -122,19 +121,19 @@ pub(crate) fn io_submit(call: &mut Call<'_>, id: Addr, count: i64, array: Addr) 
     find_context(call, id)?;
     let count = unsigned(count)? as usize;
 
-    while call.progress.submission.completed < count {
-        let completed = call.progress.submission.completed;
-        match submit_one(call, id, array.offset(completed * Addr::SIZE)) {
+    while call.progress.submission.submitted < count {
+        let submitted = call.progress.submission.submitted;
+        match submit_one(call, id, array.offset(submitted * Addr::SIZE)) {
             Ok(()) => {}
             // The caller learns of the error when it submits the rest again.
-            Err(Stop::Error(_)) if completed > 0 => return Ok(completed),
+            Err(Stop::Error(_)) if submitted > 0 => return Ok(submitted),
             Err(stop) => return Err(stop),
         }
 
         // Each request waits and meets faults like a call of its own. Only the stops after this
         // call are still to come.
         let finished = std::mem::take(call.progress);
-        let submission = Submission { completed: completed + 1, current: None };
+        let submission = Submission { submitted: submitted + 1, current: None };
         *call.progress = Progress { submission, ..Progress::default() };
         call.progress.faults.stops = finished.faults.stops;
     }
@@ -149,20 +148,30 @@ fn find_context<'a>(call: &'a mut Call<'_>, id: Addr) -> SysResult<&'a mut Conte
     contexts.get_mut(&id).map_or(fail(libc::EINVAL), Ok)
 }
 
-/// Accepts the request whose address is at `pointer`, carries it out, and posts its completion. An
-/// error means that the request is refused. Later errors are the result in its event.
+/// Accepts the request whose address is at `pointer`, and queues it or carries it out. An error
+/// means that the request is refused. Later errors are the result in its event.
 fn submit_one(call: &mut Call<'_>, id: Addr, pointer: Addr) -> SysResult<()> {
     let request = match call.progress.submission.current {
         Some(request) => request,
-        None => accept(call, id, pointer)?,
+        None => {
+            let request = accept(call, id, pointer)?;
+            if queue::try_queue(call, request) {
+                return Ok(());
+            }
+            request
+        }
     };
     call.progress.submission.current = Some(request);
 
-    let outcome = carry_out(call, &request.iocb);
-    if matches!(outcome, Err(Stop::Block)) {
-        return Err(Stop::Block);
+    match carry_out(call, &request) {
+        Err(Stop::Block) => Err(Stop::Block),
+        outcome => complete(call, &request, outcome),
     }
-    find_context(call, id)?.in_flight -= 1;
+}
+
+/// Posts the event of a request that has ended.
+fn complete(call: &mut Call<'_>, request: &Request, outcome: SysResult) -> SysResult<()> {
+    find_context(call, request.context)?.in_flight -= 1;
     call.kernel.wake_all(Channel::Aio(call.pid()));
 
     let result = match outcome {
@@ -172,7 +181,7 @@ fn submit_one(call: &mut Call<'_>, id: Addr, pointer: Addr) -> SysResult<()> {
     };
     let event = IoEvent { data: request.iocb.data, request: request.address, result, unused: 0 };
     let memory = call.memory;
-    find_context(call, id)?.push(memory, &event)?;
+    find_context(call, request.context)?.push(memory, &event)?;
     if let Some(file) = request.eventfd {
         increment(call, file);
     }
@@ -198,12 +207,12 @@ fn accept(call: &mut Call<'_>, id: Addr, pointer: Addr) -> SysResult<Request> {
     match iocb.opcode {
         PREAD | PREADV | PWRITE | PWRITEV => prepare_transfer(call, file, &iocb).map(drop)?,
         FSYNC | FDSYNC => check_sync(call, file, &iocb)?,
-        POLL => return unsupported("io_submit(IOCB_CMD_POLL)"),
+        POLL => check_poll(call, file, &iocb)?,
         _ => return fail(libc::EINVAL),
     }
 
     find_context(call, id)?.in_flight += 1;
-    Ok(Request { address, iocb, eventfd })
+    Ok(Request { address, iocb, context: id, file, eventfd })
 }
 
 fn find_eventfd(call: &mut Call<'_>, fd: i32) -> SysResult<FileId> {
@@ -222,6 +231,34 @@ fn check_sync(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> SysResult<()> {
         Body::File(_) | Body::Directory(_) if !has_arguments => Ok(()),
         _ => fail(libc::EINVAL),
     }
+}
+
+fn check_poll(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> SysResult<()> {
+    if call.kernel.config.lacks_aio_probes {
+        return unsupported("io_submit(IOCB_CMD_POLL)");
+    }
+    let open = call.kernel.descriptors.file(file)?;
+    if open.flags & libc::O_PATH != 0 {
+        return fail(libc::EBADF);
+    }
+    let has_arguments = iocb.len != 0 || iocb.offset != 0 || iocb.rw_flags != 0;
+    if has_arguments || u16::try_from(iocb.buffer.0).is_err() {
+        return fail(libc::EINVAL);
+    }
+
+    // A file's readiness never changes, so Linux refuses to wait for it. A program's standard
+    // output stands for a pipe.
+    let is_file =
+        matches!(&open.kind, Kind::Inode(handle) if !call.kernel.fs[handle.inode].is_output());
+    if is_file && polled_events(call, file, iocb) == 0 {
+        return fail(libc::EINVAL);
+    }
+    Ok(())
+}
+
+/// Returns the events of a poll that are ready. The field `buffer` has the ones that it asks for.
+fn polled_events(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> Events {
+    call.kernel.readiness(file) & (iocb.buffer.0 as Events | ERR | HUP)
 }
 
 /// A read or a write whose arguments are valid.
@@ -254,22 +291,42 @@ fn prepare_transfer(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> SysResult
     Ok(Transfer { opened, buffers, offset: unsigned(iocb.offset)?, is_write })
 }
 
-fn carry_out(call: &mut Call<'_>, iocb: &Iocb) -> SysResult {
+fn carry_out(call: &mut Call<'_>, Request { iocb, file, .. }: &Request) -> SysResult {
     match iocb.opcode {
         FSYNC => fsync(call, iocb.fd),
         FDSYNC => fdatasync(call, iocb.fd),
+        POLL => Ok(polled_events(call, *file, iocb) as usize),
         _ => with_file(call, iocb.fd, |call, file| {
-            let Transfer { opened, buffers, offset, is_write } =
-                prepare_transfer(call, file, iocb)?;
+            let transfer = prepare_transfer(call, file, iocb)?;
+            let Transfer { opened, ref buffers, offset, is_write } = transfer;
             if !is_write {
-                read_at(call, opened, &buffers, Some(offset))
-            } else if iocb.rw_flags & libc::RWF_NOWAIT != 0 {
-                fail(libc::EAGAIN)
-            } else {
-                write_at(call, opened, &buffers, Some(offset))
+                return read_at(call, opened, buffers, Some(offset));
             }
+            if iocb.rw_flags & libc::RWF_NOWAIT != 0 && !call.progress.restarted {
+                check_no_wait(call, &transfer)?;
+            }
+            write_at(call, opened, buffers, Some(offset))
         }),
     }
+}
+
+/// Fails if ext4 refuses a write with `RWF_NOWAIT`. It accepts only a direct one that needs no new
+/// blocks. The program then repeats the write on a thread that may wait.
+fn check_no_wait(call: &mut Call<'_>, transfer: &Transfer) -> SysResult<()> {
+    let Transfer { opened, ref buffers, offset, .. } = *transfer;
+    if call.kernel.config.blocking_aio {
+        return fail(libc::EAGAIN);
+    }
+    let Ok(file) = call.kernel.fs[opened.inode].file() else { return Ok(()) };
+    if !opened.has(libc::O_DIRECT) {
+        return fail(libc::EOPNOTSUPP);
+    }
+
+    let bytes = offset..offset.saturating_add(buffers.len() as u64);
+    if opened.has(libc::O_APPEND) || !file.has_blocks(bytes) {
+        return fail(libc::EAGAIN);
+    }
+    Ok(())
 }
 
 /// Adds one to an `eventfd`, unless it is full or another thread has closed it meanwhile.
