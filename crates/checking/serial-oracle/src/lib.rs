@@ -171,6 +171,7 @@ impl<'a> Oracle<'a> {
         let mut circumstances = Circumstances {
             shares_start: case.shares_start,
             has_overlap: orders::has_overlap(case.log),
+            failed_requests: orders::failed_requests(case.log),
             ..Circumstances::default()
         };
 

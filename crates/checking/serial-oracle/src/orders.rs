@@ -18,6 +18,7 @@
 //! `add, pay, state` and `pay, add, state` and `pay, state`.
 
 use history::requests::{Entry, Outcome, Part};
+use std::collections::BTreeSet;
 
 /// Returns whether an order may leave out an entry, because the request may have had no effect.
 ///
@@ -44,6 +45,23 @@ pub(crate) fn has_overlap(log: &[Entry]) -> bool {
     let mut requests: Vec<&Entry> = log.iter().filter(|entry| !entry.part.is_state()).collect();
     requests.sort_by_key(|entry| entry.start);
     requests.windows(2).any(|pair| !must_precede(pair[0], pair[1]))
+}
+
+/// Returns the requests of which an attempt may have been rolled back.
+///
+/// Besides those that have not succeeded, these are the ones with two copies at once. The loser of
+/// that race may get a 200 whose page says "sold out", which only its wording tells from a success.
+pub(crate) fn failed_requests(log: &[Entry]) -> BTreeSet<usize> {
+    let mut failed = BTreeSet::new();
+    for (index, entry) in log.iter().enumerate() {
+        let races = |other: &Entry| {
+            other.part == entry.part && !must_precede(other, entry) && !must_precede(entry, other)
+        };
+        if entry.reply.outcome != Outcome::Acknowledged || log[..index].iter().any(races) {
+            failed.extend(entry.part.request());
+        }
+    }
+    failed
 }
 
 /// Returns the orders that respect real time. Each has all required entries, and any number of the

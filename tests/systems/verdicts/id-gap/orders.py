@@ -4,6 +4,8 @@ import sys
 
 from web import Reply, redis, serve
 
+ADD_FIRST = "return redis.call('LLEN', 'orders') == 0 and redis.call('RPUSH', 'orders', ARGV[1])"
+
 
 def link(order_id: str) -> str:
     return f'<a href="/orders/{order_id}">A lamp</a>'
@@ -11,7 +13,10 @@ def link(order_id: str) -> str:
 
 def order() -> Reply:
     order_id = redis("INCR", "sequence")
-    redis("RPUSH", "orders", order_id)
+    if "once" not in sys.argv:
+        redis("RPUSH", "orders", order_id)
+    elif redis("EVAL", ADD_FIRST, 0, order_id) != "1":
+        return 200, "sold out"
     return 201, link(order_id) if "html" in sys.argv else {"result": int(order_id)}
 
 

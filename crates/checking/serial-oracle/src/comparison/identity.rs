@@ -332,6 +332,23 @@ impl<'a> Identities<'a> {
         rows
     }
 
+    /// Returns whether all ids with these labels that equal one in the model do so in the case too.
+    ///
+    /// A state must be among them. A reply alone may name a row that does not exist.
+    pub(super) fn is_renamed_alike(&self, id: &Occurrence<'_>, labels: &BTreeSet<u64>) -> bool {
+        let places = self.by_value.get(&id.model).into_iter().flat_map(BTreeMap::values);
+        let mut namesakes = Vec::from_iter(places.map(|index| &self.all[*index]));
+        namesakes.retain(|other| {
+            !other.is_old && other.word.id.as_ref().is_some_and(|id| labels.contains(&id.label()))
+        });
+
+        // Either of the two may be in one of several equal rows, which are paired arbitrarily.
+        let agrees = |other: &&Occurrence<'_>| {
+            self.case_has(other, id.actual) || self.case_has(id, other.actual)
+        };
+        namesakes.iter().any(|other| other.is_in_state()) && namesakes.iter().all(agrees)
+    }
+
     /// Returns whether a column has a number in the case that it lacks in the model.
     pub(super) fn has_gap(&self, id: &Occurrence<'_>) -> bool {
         let column =

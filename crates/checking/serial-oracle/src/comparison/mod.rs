@@ -65,6 +65,8 @@ pub(crate) struct Circumstances {
     pub(crate) has_overlap: bool,
     /// The numeric ids in all its results.
     pub(crate) ids: BTreeSet<u64>,
+    /// The requests of which an attempt may have been rolled back.
+    pub(crate) failed_requests: BTreeSet<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -205,7 +207,7 @@ impl Oracle<'_> {
 
         let is_generated = self.is_in_varying_field(comparison, change)
             && (effort == Effort::Quick || self.is_generated(comparison, change, case)?);
-        Ok(is_generated || self.is_renumbered(identities, comparison, change, effort)?)
+        Ok(is_generated || self.is_renumbered(identities, comparison, change, case, effort)?)
     }
 
     /// Returns the number of requests after which the serial run still had the actual words here.

@@ -7,11 +7,16 @@
 //! A key such as `owner_id` does not say whether it numbers its row, or which table it refers to.
 //! The evidence for that is the field's [`Trend`], in a serial run that makes each request twice:
 //! a second task gets a new `task_id`, but the same `owner_id`.
+//!
+//! A request that works only once, such as the purchase of the last lamp, shows no trend. The
+//! evidence is then a *draw*: its serial run adds an id to the state, and names it in the reply.
+//! That only excuses a gap which a failed attempt of this request can have left.
 
 use super::identity::{Identities, Occurrence};
-use super::{Comparison, Effort};
+use super::{Circumstances, Comparison, Effort};
 use crate::Oracle;
 use crate::align::Change;
+use crate::output::ids::Id;
 use crate::output::words::Form;
 use crate::output::{Output, Word, hash};
 use checkers::Verdict;
@@ -37,6 +42,16 @@ pub(super) enum Trend {
     Repeats,
     /// Nothing, as when the requests are idempotent. That is no evidence either way.
     Stays,
+}
+
+/// An id from a sequence in a result of a serial run.
+struct Number<'a> {
+    id: &'a Id,
+    value: u64,
+    /// Whether it follows a number sign, as in `Order #1`.
+    is_caption: bool,
+    /// Whether its row has an `id`, so that any other id there is a reference.
+    has_own_id: bool,
 }
 
 impl Initial {
@@ -87,6 +102,7 @@ impl Oracle<'_> {
         identities: &Identities<'_>,
         comparison: &Comparison,
         change: &Change,
+        case: &Circumstances,
         effort: Effort,
     ) -> Result<bool, Verdict> {
         let Comparison { model, actual, .. } = comparison;
@@ -99,10 +115,66 @@ impl Oracle<'_> {
             return Ok(false);
         }
 
-        Ok(is_from_sequence(old)
-            && is_from_sequence(new)
-            && self.numbers_new_row(number, effort)?
-            || self.follows_new_row(identities, number, effort)?)
+        let may_have_gap = is_from_sequence(old) && is_from_sequence(new);
+        Ok(may_have_gap && self.numbers_new_row(number, effort)?
+            || self.follows_new_row(identities, number, effort)?
+            || may_have_gap && self.follows_failed_draw(identities, number, case, effort)?)
+    }
+
+    /// Returns whether an id is higher because a failed attempt has used up numbers.
+    ///
+    /// For example, `buy` is rolled back, and its repeat gets `/orders/2` in its reply and in the
+    /// state. The gap has no limit, because PostgreSQL skips up to 32 numbers after a crash. Plain
+    /// numbers do not follow such an id: `2 items` for `1 items` may be a duplicated effect.
+    fn follows_failed_draw(
+        &self,
+        identities: &Identities<'_>,
+        number: &Occurrence<'_>,
+        case: &Circumstances,
+        effort: Effort,
+    ) -> Result<bool, Verdict> {
+        let Some(id) = &number.word.id else { return Ok(false) };
+        if case.failed_requests.is_empty()
+            || number.actual < number.model
+            || self.initial()?.has_rows(&[number.model, number.actual])
+            || self.replaces_number(number)?
+            || self.shows(number, Trend::Repeats, effort)?
+        {
+            return Ok(false);
+        }
+
+        for &request in &case.failed_requests {
+            let labels = self.labels_drawn_by(request)?;
+            if labels.contains(&id.label()) && identities.is_renamed_alike(number, &labels) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the [labels](Id::label) of the ids that a request draws where it does real work.
+    fn labels_drawn_by(&self, request: usize) -> Result<BTreeSet<u64>, Verdict> {
+        let Some(context) = self.learned.context_of(request) else { return Ok(BTreeSet::new()) };
+        let others = &context.order[..context.order.len() - 1];
+        let before = self.reading_at(&self.state_after(others))?.output;
+        let after = self.reading_at(&self.state_after(&context.order))?.output;
+        let reply = self.reading_at(&self.reply_after(others, request))?.output;
+
+        let old = numbers_of(&before);
+        let old = BTreeSet::from_iter(old.iter().map(|number| (number.id.column, number.value)));
+        let mut added = numbers_of(&after);
+        added.retain(|new| !new.has_own_id && !old.contains(&(new.id.column, new.value)));
+
+        let named = numbers_of(&reply);
+        let mut labels = BTreeSet::new();
+        for value in BTreeSet::from_iter(named.iter().map(|number| number.value)) {
+            let has_value = |number: &&Number<'_>| number.value == value;
+            labels.extend(labels_of_one_row(
+                &Vec::from_iter(named.iter().filter(has_value)),
+                &Vec::from_iter(added.iter().filter(has_value)),
+            ));
+        }
+        Ok(labels)
     }
 
     /// Returns whether an id is the number of a row that the case has created.
@@ -201,6 +273,37 @@ impl Oracle<'_> {
         let known = trends.get().and_then(|trends| trends.get(&number.field));
         Ok(known.copied().unwrap_or(Trend::Stays))
     }
+}
+
+fn numbers_of(output: &Output) -> Vec<Number<'_>> {
+    let mut numbers = Vec::new();
+    for word in output.words.iter().filter(|word| is_from_sequence(word)) {
+        if let (Some(id), Some(value)) = (&word.id, number_in(output.spell(word))) {
+            let is_caption = output.text[..word.bytes.start].ends_with('#');
+            numbers.push(Number { id, value, is_caption, has_own_id: word.field.table.has_own_id });
+        }
+    }
+    numbers
+}
+
+/// Returns the labels under which a reply and a state name one new row, given their equal ids.
+///
+/// Each sequence starts at 1, so equal values prove little. If the reply has `/orders/1`, the
+/// state's `/orders/1` and `Order #1` name that row, but `/users/1` beside them is a reference.
+fn labels_of_one_row(reply: &[&Number<'_>], state: &[&Number<'_>]) -> BTreeSet<u64> {
+    let label = |number: &&Number<'_>| number.id.label();
+    let is_caption = |number: &&&Number<'_>| number.is_caption;
+    let in_reply = BTreeSet::from_iter(reply.iter().map(label));
+    let mut labels = &in_reply & &BTreeSet::from_iter(state.iter().map(label));
+
+    if labels.is_empty() {
+        if !state.iter().any(|number| number.is_caption) {
+            return labels;
+        }
+        labels = in_reply;
+    }
+    labels.extend(reply.iter().chain(state).filter(is_caption).map(label));
+    labels
 }
 
 /// Returns the trend of each field of numbers, from an output to that of a run twice as long.

@@ -28,6 +28,11 @@ impl Id {
     pub(crate) fn is_own(&self) -> bool {
         self.name.is_none()
     }
+
+    /// Identifies the ids that are written alike in any output, such as each `order_id`.
+    pub(crate) fn label(&self) -> u64 {
+        self.name.unwrap_or(self.column)
+    }
 }
 
 /// Returns whether a key usually holds an id: `pk`, `user_id` and `userId` do, but `paid` does not.

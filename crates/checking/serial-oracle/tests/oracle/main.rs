@@ -2,6 +2,7 @@
 
 mod common;
 mod diffs;
+mod gaps;
 mod generated;
 mod ids;
 mod json;

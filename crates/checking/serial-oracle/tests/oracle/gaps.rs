@@ -1,0 +1,160 @@
+//! A failed attempt may use up an id, even if its request works only once in a serial run.
+
+use crate::common::{System, entry, log, ok};
+use history::requests::{Entry, Outcome, Part, Reply, Request};
+use serial_oracle::{Case, Finding, Oracle, Position, Survey};
+
+const EMPTY: &str = "<p>In stock: 3</p>";
+const SOLD_OUT: &str = "<p>Only 1 left</p>";
+
+fn receipt(order: u64) -> String {
+    format!("<h1>Order #{order}</h1>\n<a href=\"/orders/{order}\">Details</a>")
+}
+
+fn row(order: u64, user: u64) -> String {
+    format!(
+        "<li><a href=\"/orders/{order}\">Order #{order}</a> of <a href=\"/users/{user}\">Ann</a>: \
+         1 items</li>\n"
+    )
+}
+
+fn page(order: u64) -> String {
+    format!("<p>In stock: 1</p>\n{}", row(order, 1))
+}
+
+fn shop() -> System {
+    System::new(&[EMPTY, &page(1)]).replying(&[&receipt(1), SOLD_OUT])
+}
+
+/// Returns the log of a failed attempt of some request, a success of the first, and a state.
+fn after_failure_of(request: usize, reply: &str, state: &str) -> Vec<Entry> {
+    let failure = Reply { outcome: Outcome::Unknown, status: Some(500), ..Reply::default() };
+    vec![
+        entry(Part::Request(request), 0..10, failure),
+        entry(Part::Request(0), 20..30, ok(reply)),
+        entry(Part::State, 20_000..20_001, ok(state)),
+    ]
+}
+
+fn accepts(system: &System, reply: &str, state: &str) -> bool {
+    system.judge(&after_failure_of(0, reply, state)) == Finding::Matches
+}
+
+#[test]
+fn a_failed_attempt_may_leave_a_gap() {
+    for order in [1, 2, 34] {
+        assert!(accepts(&shop(), &receipt(order), &page(order)), "{order}");
+    }
+
+    for forms in [
+        [r#"{"order_id": ID}"#, r#"[{"order_id": ID, "item": "lamp"}]"#],
+        ["-> /orders/ID", r#"<a href="/orders/ID">Order #ID</a>"#],
+        ["-> /orders/ID", "<li>Order #ID</li>"],
+    ] {
+        let [first, second] = ["1", "2"].map(|id| forms.map(|form| form.replace("ID", id)));
+        let system = System::new(&["", &first[1]]).replying(&[&first[0], SOLD_OUT]);
+
+        assert!(accepts(&system, &second[0], &second[1]), "{forms:?}");
+        assert!(!accepts(&system, &first[0], &second[1]), "{forms:?}");
+        assert!(!accepts(&system, &second[0], &first[1]), "{forms:?}");
+    }
+}
+
+#[test]
+fn the_loser_of_a_race_may_leave_a_gap() {
+    assert!(shop().accepts(&[SOLD_OUT, &receipt(2)], &page(2)));
+}
+
+#[test]
+fn exact_forbids_a_gap() {
+    let order = |id| format!(r#"{{"order_id": {id}}}"#);
+    let mut system = System::new(&["", &order(1)]).replying(&[&order(1), SOLD_OUT]);
+    assert!(accepts(&system, &order(2), &order(2)));
+
+    for key in ["order_id", "state.order_id", "add.order_id"] {
+        system.requests.exact = vec![key.into()];
+        assert!(!accepts(&system, &order(2), &order(2)), "{key}");
+    }
+}
+
+#[test]
+fn a_wrong_reference_is_no_gap() {
+    for (reply, state) in [
+        (receipt(1), page(2)),
+        (receipt(2), page(1)),
+        (receipt(3), page(2)),
+        (receipt(2), page(2).replace("#2", "#1")),
+        (receipt(1), page(1).replace("users/1", "users/2")),
+        (receipt(2), page(2).replace("users/1", "users/2")),
+    ] {
+        assert!(!accepts(&shop(), &reply, &state), "{reply}\n{state}");
+    }
+}
+
+#[test]
+fn a_reference_that_the_reply_repeats_is_no_gap() {
+    // Its row has a number of its own.
+    let task = |owner| format!(r#"{{"id": 1, "owner_id": {owner}}}"#);
+    let system = System::new(&["", &task(1)]).replying(&[&task(1), SOLD_OUT]);
+    assert!(!accepts(&system, &task(2), &task(2)));
+
+    // A second copy gets the same one.
+    let task = |owner| format!(r#"{{"owner_id": {owner}}}"#);
+    let system = System::new(&["", &task(1)]).doubling_to(&task(1).repeat(2)).replying(&[&task(1)]);
+    assert!(!accepts(&system, &task(2), &task(2)));
+
+    // The state shows the rows to which it may refer.
+    let state = |tasks: &str| format!(r#"{{"a": [{{"id": 1}}, {{"id": 2}}], "b": [{tasks}]}}"#);
+    let system = System::new(&[&state(""), &state(&task(1))]).replying(&[&task(1), SOLD_OUT]);
+    assert!(!accepts(&system, &task(2), &state(&task(2))));
+}
+
+#[test]
+fn a_gap_needs_an_attempt_that_could_have_left_it() {
+    assert_ne!(shop().judge(&log(&[&receipt(2)], &page(2))), Finding::Matches);
+
+    // A sequence does not go back.
+    let system = System::new(&[EMPTY, &page(5)]).replying(&[&receipt(5), SOLD_OUT]);
+    assert!(accepts(&system, &receipt(6), &page(6)));
+    assert!(!accepts(&system, &receipt(4), &page(4)));
+
+    // No reply shows that the request draws the number.
+    let system = System::new(&[EMPTY, &page(1)]).replying(&["thanks", SOLD_OUT]);
+    assert!(!accepts(&system, "thanks", &page(2)));
+}
+
+#[test]
+fn the_failure_of_a_request_that_draws_nothing_leaves_no_gap() {
+    let mut requests = shop().requests;
+    requests.list.push(Request { name: "like".into(), reply: true, ..Request::default() });
+    let runs = |position: &Position| {
+        let count = |request| position.order().iter().filter(|made| **made == request).count();
+        let text = match position.part.request() {
+            Some(0) if count(0) == 1 => receipt(1),
+            Some(0) => SOLD_OUT.to_owned(),
+            Some(_) => "liked".to_owned(),
+            None if count(0) == 0 => format!("{EMPTY}\n{} likes", count(1)),
+            None => format!("{}{} likes", page(1), count(1)),
+        };
+        Ok(entry(position.part, 0..9000, ok(text)))
+    };
+    let survey = Survey::of(&requests, &runs, &[]).expect("the serial runs are a model");
+
+    let matches = [0, 1].map(|failed| {
+        let log = &after_failure_of(failed, &receipt(2), &(page(2) + "0 likes"));
+        let case = Case { log, shares_start: true, may_expire: true };
+        Oracle::new(&requests, &runs, &survey).judge(case) == Ok(Finding::Matches)
+    });
+    assert_eq!(matches, [true, false]);
+}
+
+#[test]
+fn a_duplicated_effect_is_no_gap() {
+    for state in [
+        page(2) + &row(1, 1),
+        page(2).replace("stock: 1", "stock: 0"),
+        page(2).replace("1 items", "2 items"),
+    ] {
+        assert!(!accepts(&shop(), &receipt(2), &state), "{state}");
+    }
+}
