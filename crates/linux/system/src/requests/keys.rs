@@ -78,7 +78,8 @@ impl State {
 }
 
 impl Request {
-    pub(super) fn script(&self) -> &str {
+    /// Returns the command that makes the request.
+    pub(crate) fn script(&self) -> &str {
         match self {
             Self::Command(run) | Self::Table { run, .. } => run,
         }

@@ -1,15 +1,15 @@
-//! Searches a test's whole configuration for secrets: env files, `env`, and machines' commands.
+//! Searches a test's whole configuration for secrets: env files, `env`, and commands.
 //!
 //! A program may load an env file by itself, so those count whether or not Compose reads them.
 
 use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of};
-use crate::config::file::File;
+use crate::config::file::{File, Ready, Script, Workload};
 use crate::shell::{self, PROJECT};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use wire::names::is_credential;
+use wire::names::{is_credential, suggests_secret};
 
 /// Endings of names that describe a secret, as in `TOKEN_URL` and `KEY_PREFIX`.
 const SETTING_ENDS: [&str; 7] =
@@ -50,6 +50,7 @@ pub(crate) fn search(file: &File) -> Vec<(String, String)> {
         let passwords = connections::passwords(&command).into_iter();
         let literals = passwords.filter(|password| !password.starts_with(['$', '`']));
         found.extend(literals.map(|password| ("PASSWORD".to_owned(), password)));
+        found.extend(in_queries(&command));
     }
 
     // A word that the test spells out, such as the password `postgres`, protects nothing, and
@@ -99,6 +100,25 @@ fn in_variable(name: &str, value: &str) -> Vec<(String, String)> {
     found
 }
 
+/// Returns the secrets in the queries of a command's URLs, as in `?token=abc123`.
+fn in_queries(command: &str) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for option in command.split(['?', '&']).skip(1) {
+        // The shell's syntax ends an option too, and so does a part that the shell computes.
+        let is_end = |c: char| c.is_whitespace() || "\"'`$\\#;|<>()".contains(c);
+        let option = option.split(is_end).next().unwrap_or_default();
+        let Some((key, value)) = option.split_once('=') else { continue };
+
+        // In `?key=user-17`, the key is data that a report must show.
+        let name = key.to_uppercase().replace('-', "_");
+        let is_data = name.contains("KEY") && !is_credential(key) && !is_token(value);
+        if suggests_secret(key) && !is_data && !is_setting(key, value) {
+            found.push((format!("QUERY_{name}"), value.to_owned()));
+        }
+    }
+    found
+}
+
 fn is_token(word: &str) -> bool {
     word.len() >= MIN_TOKEN_LEN
         && word.contains(char::is_numeric)
@@ -145,7 +165,10 @@ fn variables(file: &File) -> Vec<(String, String)> {
     all
 }
 
-/// Returns the commands of the machines and of the state. A request's arguments are test data.
+/// Returns every command of the file and of its Compose file.
+///
+/// Secrets with one name are numbered in this order, and saved cases may have those numbers. So
+/// further commands belong at the end.
 fn commands(file: &File) -> Vec<String> {
     let mut all = Vec::new();
     for group in file.machines.values() {
@@ -154,13 +177,35 @@ fn commands(file: &File) -> Vec<String> {
         all.extend(group.command.iter().map(|words| words.get_ref().join(" ")));
     }
     for service in file.composed.builds.definitions() {
-        let words = service["command"].as_array().into_iter().flatten();
-        all.push(Vec::from_iter(words.filter_map(Value::as_str)).join(" "));
+        all.push(join_words(&service["command"]));
     }
 
     let state = file.workload.as_ref().and_then(|workload| workload.state.as_ref());
     all.extend(state.map(|state| state.get_ref().script().to_owned()));
+
+    let text = |script: &Script| script.get_ref().clone();
+    if let Some(workload) = &file.workload {
+        let Workload { setup, run, write, add, read, script, r#final, journey, .. } = workload;
+        let scripts = [setup, run, write, add, read, script, r#final, journey];
+        all.extend(scripts.into_iter().flatten().map(text));
+    }
+    all.extend(file.requests.values().map(|request| request.script().to_owned()));
+    all.extend(file.maelstrom.iter().flat_map(|maelstrom| &maelstrom.run).map(text));
+    for ready in file.machines.values().flat_map(|group| &group.ready) {
+        if let Ready::Command(script) = ready.get_ref() {
+            all.push(script.clone());
+        }
+    }
+    for service in file.composed.builds.definitions() {
+        all.extend([&service["entrypoint"], &service["healthcheck"]["test"]].map(join_words));
+    }
     all
+}
+
+/// Returns a command of a Compose file as one line.
+fn join_words(command: &Value) -> String {
+    let words = command.as_array().into_iter().flatten();
+    Vec::from_iter(words.filter_map(Value::as_str)).join(" ")
 }
 
 /// Returns the env files beside the file, and along each relative path that it mentions. For
@@ -183,4 +228,29 @@ fn is_env_file(path: &Path) -> bool {
         extension == "env" || (name.starts_with(".env") && !SAMPLES.contains(&extension));
 
     has_name && path.is_file()
+}
+
+#[test]
+fn each_command_is_searched() {
+    const URL: &str = "'curl \"web/set?a=1&token=made-up-42\" | cat'";
+
+    let machines = ["setup", "run", "upgrade", "ready"].map(|key| format!("machines.db.{key}"));
+    let workload = "setup run write add read script final journey state".split(' ');
+    let keys = machines.into_iter().chain(workload.map(|key| format!("workload.{key}")));
+    let texts = keys.map(|key| format!("{key} = {URL}")).chain([
+        format!("machines.db.command = [{URL}]"),
+        format!("requests.buy = {URL}"),
+        format!("maelstrom = {{ workload = 'echo', nodes = 1, run = {URL} }}"),
+    ]);
+
+    for text in texts {
+        let file: File = toml::from_str(&text).expect("a valid file");
+        assert!(search(&file).contains(&("QUERY_TOKEN".into(), "made-up-42".into())), "{text}");
+    }
+}
+
+#[test]
+fn ordinary_options_of_a_query_are_no_secrets() {
+    let command = "curl 'web?key=user-17&max_tokens=100000&page=second-1&key=0123456789abcdefghij'";
+    assert_eq!(in_queries(command), [("QUERY_KEY".into(), "0123456789abcdefghij".into())]);
 }
