@@ -52,6 +52,30 @@ fn requests_are_compared_with_serial_runs_that_have_their_values() {
     assert!(counts.iter().all(|count| *count > Some(0)), "{report}");
 }
 
+/// Returns a project whose machine fails unless `setup` has seen the same values as `run`.
+fn configured(keys: &str) -> Project {
+    let machine = "[machines.db]\nready = 'true'\nsetup = 'sh $TRIBUNAL_PROJECT/configure.sh'\n\
+                   run = '[ $(cat db.conf) = $SIZE$MODE ] && sleep 1d'";
+    let project = Project::of_machines(machine, "sleep 1; checked", "");
+    project.set(keys);
+    project.with("configure.sh", "echo $SIZE$MODE >db.conf")
+}
+
+#[test]
+fn a_script_of_setup_gets_the_values_of_the_case() {
+    let project = configured("vary = { MODE = ['a', 'b'], OTHER = [1, 2], SIZE = [5000, 3] }");
+    project.expect("test --seeds 16 --faults none", 0, &["varied   SIZE", "varied   MODE"]);
+
+    let project = project.with("configure.sh", "[ $SIZE != 3 ] && echo $SIZE$MODE >db.conf");
+    project.expect("test", 2, &["the setup", "settings SIZE = 3"]);
+}
+
+#[test]
+fn a_prepared_system_warns_that_its_disks_do_not_vary() {
+    let project = configured("prepare = true\nenv.SIZE = '1'\nvary.OTHER = [1, 2]");
+    project.expect("test --seeds 8 --faults none", 0, &["only with the first value of OTHER"]);
+}
+
 #[test]
 fn a_variable_that_cannot_vary_is_refused() {
     for (keys, error) in [
@@ -61,7 +85,7 @@ fn a_variable_that_cannot_vary_is_refused() {
         ("vary.'a b' = [1]", "expected the name of a variable"),
         ("vary.TRIBUNAL_INDEX = [1]", "sets TRIBUNAL_INDEX itself"),
         ("vary.A = [1]\nenv.B = '$A'", "`env` cannot refer to $A"),
-        ("vary.SIZE = [1]", "`setup` runs once for all cases"),
+        ("vary.SIZE = [1]\nprepare = true", "`setup` runs once for all cases"),
     ] {
         let project = Project::of_machines(&format!("{IDLE}setup = 'echo $SIZE'"), "checked", "");
         project.set(keys);

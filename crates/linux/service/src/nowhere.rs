@@ -46,6 +46,10 @@ pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
     Default::default()
 }
 
+pub(crate) fn join_disks(_: &[u8], _: &[u8]) -> Vec<u8> {
+    Vec::new()
+}
+
 pub(crate) fn import_disks(_: Vec<String>, _: &[u8]) {}
 
 pub(crate) fn store_disks() -> std::io::Result<Option<(Vec<String>, PathBuf, std::fs::File)>> {

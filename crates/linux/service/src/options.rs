@@ -7,7 +7,7 @@ use world::parts::{DiskModel, SERVICE_DEFAULT, parse_kinds};
 use world::{FaultKind, Faults};
 
 /// A setting, as its test declares it.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Varied {
     pub(crate) name: String,
     /// The text of each value. There is at least one.
@@ -93,6 +93,9 @@ pub struct Options {
     /// Whether the run ends once a system's disks are prepared.
     #[doc(hidden)]
     pub only_prepares: bool,
+    /// The index of each varied setting's value in that run, in the order of their declaration.
+    /// The remaining settings have their usual values.
+    pub(crate) prepared_values: &'static [usize],
     /// The date at which a prepared system has stopped. It overrides that of a case, whose clocks
     /// could otherwise go back.
     pub(crate) resumes_at: Option<u64>,

@@ -2,6 +2,7 @@
 
 use crate::evidence::Evidence;
 use crate::evidence::recovery::{Controls, Observed};
+use crate::options::Varied;
 use crate::scenario::FirstRun;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
@@ -173,6 +174,8 @@ pub(super) enum Opening {
         images: Vec<(ImageName, String)>,
         deadline: Option<Duration>,
         strace: Option<String>,
+        /// See `Options::prepared_values`.
+        values: Vec<usize>,
     },
 }
 
@@ -183,6 +186,12 @@ pub struct Prepared {
     pub(crate) names: Vec<String>,
     pub(crate) images: Vec<(ImageName, String)>,
     pub(crate) run: FirstRun,
+    /// The hash of each disk that has the values of that run.
+    pub(crate) hashes: Vec<u64>,
+    /// The settings that a system varies.
+    pub(crate) varied: Vec<Varied>,
+    /// The names of those that may change a disk, although all disks have their usual values.
+    pub unvaried: Vec<String>,
 }
 
 impl Prepared {

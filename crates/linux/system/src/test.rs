@@ -260,6 +260,9 @@ impl test_runner::Test for Test {
             ticking(PROGRESS_INTERVAL, progress, || prepared::obtain(&self.name, file, &limits));
         let prepared =
             prepared.map_err(|why| Error::NotStarted(format!("{}: {why}", self.name)))?;
+        for name in prepared.iter().flat_map(|(prepared, _)| &prepared.unvaried) {
+            test_runner::print(&format!("warning: {}: {}", self.name, vary::warning(file, name)));
+        }
 
         let Options { requests, allow_unchecked, has_sweep, .. } = options(file);
         let judge = requests.map(|requests| Arc::new(SerialJudge::new(requests, allow_unchecked)));

@@ -3,10 +3,16 @@
 //! The steps run in a helper process, a new instance of the test's own program, and only their
 //! results and the disks come back. They leave no other state behind, so the runs that follow are
 //! the same whether the disks are new or come from a cache.
+//!
+//! A system's step may read a setting that varies, and only running it shows whether it does. So
+//! the steps run again for each other value. If that changes a disk, the results are kept as
+//! *variants* of the disks, and a case starts from those that have its values.
 
 use super::Limits;
 use crate::execution;
+use crate::options::Varied;
 use crate::protocol::{Opening, Prepared};
+use crate::scenario::FirstRun;
 use process_pool::test_program::{Role, TestProgram};
 use serde::de::DeserializeOwned;
 use std::process::Stdio;
@@ -14,17 +20,121 @@ use std::time::Duration;
 
 /// The longest wait for the helper, which has a deadline of its own.
 const SETUP_TIME: Duration = Duration::from_secs(24 * 60 * 60);
+/// The most combinations of values that get their own disks. Each costs a run of all steps.
+const MAX_VARIANTS: usize = 32;
+
+/// A combination of values for which the disks have been prepared.
+struct Variant {
+    /// The index of the value of each setting so far.
+    values: Vec<usize>,
+    /// The name and the hash of each disk.
+    names: Vec<String>,
+    hashes: Vec<u64>,
+}
 
 /// Runs the steps that prepare a test's disks, and returns their results and the encoded disks.
 ///
 /// # Errors
 /// If a step fails, or the helper ends without a reply.
 pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>), String> {
+    let (mut prepared, mut disks) = run_steps(name, limits, &[])?;
+    if prepared.names.is_empty() {
+        return Ok((prepared, disks));
+    }
+
+    let settings = std::mem::take(&mut prepared.varied);
+    let (names, hashes) = (prepared.names.clone(), prepared.hashes.clone());
+    let mut variants = vec![Variant { values: Vec::new(), names, hashes }];
+
+    for setting in &settings {
+        // A whole system resumes at one date, and takes too long to prepare for each value.
+        let is_affordable =
+            prepared.run.date.is_none() && variants.len() * setting.values.len() <= MAX_VARIANTS;
+        let mut added = Vec::new();
+        if is_affordable {
+            let mut run = |values: &[usize]| {
+                let (other, bytes) = run_steps(name, limits, values)
+                    .map_err(|why| why + &describe(&settings, values))?;
+                prepared.add_findings(other.run, &describe(&settings, values));
+                Ok((other.hashes, bytes))
+            };
+            added = vary_disks(setting, &variants, &mut disks, &mut run)?;
+        } else if setting.values.len() > 1 {
+            prepared.unvaried.push(setting.name.clone());
+        }
+
+        prepared.names.extend(added.iter().flat_map(|variant| variant.names.clone()));
+        variants.iter_mut().for_each(|variant| variant.values.push(0));
+        variants.extend(added);
+    }
+    Ok((prepared, disks))
+}
+
+/// Runs the steps for each known variant with each unusual value of the next setting. If that
+/// changes any disk, appends the results to `disks`, and returns them as further variants.
+fn vary_disks(
+    setting: &Varied,
+    known: &[Variant],
+    disks: &mut Vec<u8>,
+    run: &mut impl FnMut(&[usize]) -> Result<(Vec<u64>, Vec<u8>), String>,
+) -> Result<Vec<Variant>, String> {
+    let mut added = Vec::new();
+    let mut joined = disks.clone();
+    let mut has_effect = false;
+    for base in known {
+        for index in 1..setting.values.len() {
+            let values = [&base.values[..], &[index]].concat();
+            let (hashes, bytes) = run(&values)?;
+            has_effect |= hashes != base.hashes;
+            joined = execution::join_disks(&joined, &bytes);
+
+            let names = base.names.iter().map(|disk| setting.disk_name(disk, index)).collect();
+            added.push(Variant { values, names, hashes });
+        }
+    }
+
+    if !has_effect {
+        return Ok(Vec::new());
+    }
+    *disks = joined;
+    Ok(added)
+}
+
+/// Returns the line of a failure's message that lists the unusual ones among some values.
+fn describe(settings: &[Varied], values: &[usize]) -> String {
+    let unusual = settings.iter().zip(values).filter(|(_, index)| **index > 0);
+    let texts =
+        unusual.map(|(setting, index)| format!("{} = {}", setting.name, setting.values[*index]));
+    format!("\n  settings {}", Vec::from_iter(texts).join(", "))
+}
+
+impl Prepared {
+    /// Adds what the steps have read and found with other values, which `settings` describes.
+    fn add_findings(&mut self, other: FirstRun, settings: &str) {
+        let FirstRun { host_reads, failures, .. } = &mut self.run;
+        host_reads.extend(other.host_reads);
+        host_reads.sort();
+        host_reads.dedup();
+
+        if failures.is_empty() {
+            *failures = other.failures;
+            failures.iter_mut().for_each(|failure| failure.message += settings);
+        }
+    }
+}
+
+/// Runs the steps once, with the values that have these indices.
+fn run_steps(
+    name: &str,
+    limits: Option<&Limits>,
+    values: &[usize],
+) -> Result<(Prepared, Vec<u8>), String> {
     let opening = Opening::Prepare {
         name: name.to_owned(),
         images: execution::export_images(),
         deadline: limits.map(|limits| limits.deadline),
         strace: limits.and_then(|limits| limits.strace.clone()),
+        values: values.to_vec(),
     };
     ask_helper(name, &opening)
 }

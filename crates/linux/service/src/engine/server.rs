@@ -41,18 +41,24 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
             let declared = execution::declare(&name, body, options, None, None);
             return server.host.send(&declared.map(drop), &recording::export());
         }
-        Some((Opening::Prepare { name, images, deadline, strace }, _)) => {
+        Some((Opening::Prepare { name, images, deadline, strace, values }, _)) => {
             execution::import_images(images).map_err(io::Error::other)?;
             let options = Options {
                 only_prepares: server.options.client_kind.is_program(),
+                prepared_values: values.leak(),
                 ..server.options
             };
             let declared = execution::declare(&name, body, options, deadline, strace.as_deref());
             let ((names, disks), images) = (execution::export_disks(), execution::export_images());
-            return server.host.send(
-                &declared.map(|declared| Prepared { names, images, run: declared.first_run }),
-                &disks,
-            );
+            let prepared = declared.map(|declared| Prepared {
+                names,
+                images,
+                run: declared.first_run,
+                hashes: execution::disk_hashes().into_iter().map(|(_, hash)| hash).collect(),
+                varied: if options.only_prepares { declared.varied } else { Vec::new() },
+                unvaried: Vec::new(),
+            });
+            return server.host.send(&prepared, &disks);
         }
     }
     // The host waits for this. Otherwise this process could buffer a request meant for a child.

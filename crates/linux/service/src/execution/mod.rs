@@ -39,7 +39,9 @@ pub(crate) use images::{export_images, image_inputs, import_images};
 pub use kernel::exit;
 pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs, stepping_gap};
 pub(crate) use machines::jobs::exec_here;
-pub(crate) use machines::setup::{disk_hashes, export_disks, import_disks, map_disks, store_disks};
+pub(crate) use machines::setup::{
+    disk_hashes, export_disks, import_disks, join_disks, map_disks, store_disks,
+};
 pub(crate) use run::{declare, run};
 pub use secrets::{mask_credentials, mask_signature};
 pub(crate) use state::{Body, SharedRun};

@@ -3,9 +3,10 @@
 //! The first run declares each setting with its values, of which the first is the *usual* one. A
 //! case stores the text of each other value that it has, and no index, so that it keeps its meaning
 //! when the list changes. Machines read their settings as they start, so the cases that share a
-//! start also share their values.
+//! start also share their values. A system's setup may read them too, so `engine::prepare` makes
+//! further disks for the values that change any.
 
-use super::config::{Config, set_values, values};
+use super::config::{Config, Settings, set_values, values};
 use super::{Service, ServiceCase, starts};
 pub(crate) use crate::options::Varied;
 use node::{Rng, mix};
@@ -18,6 +19,11 @@ impl Varied {
     pub(crate) fn index_in(&self, nodes: &[Config]) -> usize {
         let saved = values(nodes).get(&self.name);
         self.values.iter().position(|value| Some(value) == saved).unwrap_or(0)
+    }
+
+    /// Returns the name of a prepared disk's variant for one value.
+    pub(crate) fn disk_name(&self, disk: &str, index: usize) -> String {
+        format!("{disk}, with {} = {:?}", self.name, self.values[index])
     }
 }
 
@@ -37,6 +43,10 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
         (*value != values[0]).then(|| (name.clone(), value.clone()))
     });
     set_values(&mut case.nodes, unusual.collect());
+
+    if service.options.client_kind.is_program() && !values(&case.nodes).is_empty() {
+        Settings::update(&mut case.nodes, |settings| settings.varies_disks = true);
+    }
 }
 
 /// Returns a case's machines with the usual value for one setting.

@@ -60,10 +60,14 @@ pub(super) fn check(file: &File) -> Result<(), Mistake> {
             return mistake(key, format!("Tribunal sets {name} itself"));
         }
 
-        let mut setups = file.machines.values().flat_map(|group| &group.setup);
+        // A machine's steps run for each value, but a whole system is prepared only once.
+        let setups = file.machines.values().flat_map(|group| &group.setup);
+        let mut setups = setups.filter(|_| file.prepare);
         let uses_it = |text: &str| shell::references(text).any(|used| used == name);
         if let Some(setup) = setups.find(|setup| uses_it(setup.get_ref())) {
-            let why = format!("`setup` runs once for all cases, so use ${name} only in `run`");
+            let why = format!(
+                "with `prepare`, `setup` runs once for all cases, so use ${name} only in `run`"
+            );
             return mistake(setup, why);
         }
 
@@ -77,4 +81,13 @@ pub(super) fn check(file: &File) -> Result<(), Mistake> {
         }
     }
     Ok(())
+}
+
+/// Returns the warning about a variable of which the prepared disks have only the first value.
+pub(crate) fn warning(file: &File, name: &str) -> String {
+    let remedy = if file.prepare { "remove `prepare`" } else { "list fewer values in [vary]" };
+    format!(
+        "the disks are prepared only with the first value of {name}. If a `setup` or a first start \
+         reads it, {remedy}"
+    )
 }

@@ -76,6 +76,11 @@ pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
     (names, Image::encode(&images))
 }
 
+/// Joins the bytes of two results of [`export_disks`]. Equal pages are stored once.
+pub(crate) fn join_disks(first: &[u8], second: &[u8]) -> Vec<u8> {
+    Image::encode(&[first, second].map(|bytes| Image::decode(bytes).unwrap_or_default()).concat())
+}
+
 /// Takes over the result of [`export_disks`].
 pub(crate) fn import_disks(names: Vec<String>, bytes: &[u8]) {
     PREPARED
@@ -189,6 +194,8 @@ impl State {
         assert!(machine.code.is_none(), "{}: prepare its disk before it runs", group.0);
         machine.setup_steps += 1;
         let name = format!("the disk of {}-{member} after step {}", group.0, machine.setup_steps);
+        let name = self.variant_of(name);
+        let machine = &mut self.machines[node.index()];
         machine.last_step = Some(name.clone());
         match PREPARED.get().and_then(|images| images.get(&name)) {
             Some(image) => control::restore(machine.id, image),
@@ -199,6 +206,23 @@ impl State {
             None => self.found(Verdict::Unknown(UNPREPARED.into())),
         }
         None
+    }
+
+    /// Returns the name of the variant of a disk that has this case's values. A setting that
+    /// changes no disk has no variants.
+    fn variant_of(&self, mut disk: String) -> String {
+        let (Some(case), Some(images)) = (&self.case, PREPARED.get()) else { return disk };
+        if !self.settings().varies_disks {
+            return disk;
+        }
+
+        for setting in &self.varied {
+            let variant = setting.disk_name(&disk, setting.index_in(&case.nodes));
+            if images.contains_key(&variant) {
+                disk = variant;
+            }
+        }
+        disk
     }
 
     /// Gives a machine the disk that its last step has left, or an empty one.

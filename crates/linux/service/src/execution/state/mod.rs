@@ -210,7 +210,10 @@ impl SharedRun {
     /// Declares a setting, and returns the index of its value in this run.
     pub(crate) fn vary(&self, setting: Varied) -> usize {
         let mut state = self.state();
-        let index = state.case.as_ref().map_or(0, |case| setting.index_in(&case.nodes));
+        let index = match &state.case {
+            Some(case) => setting.index_in(&case.nodes),
+            None => state.options.prepared_values.get(state.varied.len()).copied().unwrap_or(0),
+        };
         let (name, value) = (setting.name.clone(), setting.values[index].clone());
 
         match state.varied.iter().find(|known| known.name == name) {

@@ -34,6 +34,8 @@ pub(crate) struct Settings {
     pub(crate) name_server: bool,
     /// Whether a closure with two versions keeps its version when it crashes.
     pub(crate) pins_versions: bool,
+    /// Whether its disks are prepared with its own values of the settings that vary.
+    pub(crate) varies_disks: bool,
     /// Whether services start as soon as their plain dependencies have.
     pub(crate) eager: bool,
     /// When the wall clocks start, in seconds since 1970.
@@ -83,6 +85,8 @@ pub(super) struct SavedSettings {
     #[serde(skip_serializing_if = "is_default")]
     pins_versions: bool,
     #[serde(skip_serializing_if = "is_default")]
+    varies_disks: bool,
+    #[serde(skip_serializing_if = "is_default")]
     eager: bool,
     #[serde(skip_serializing_if = "is_default")]
     date: Option<u64>,
@@ -124,6 +128,7 @@ impl Settings {
             watch_s: case.watch_s,
             name_server: case.name_server,
             pins_versions: case.pins_versions,
+            varies_disks: case.varies_disks,
             eager: case.eager,
             date: case.date,
             date_delay_s: case.date_delay_s,
@@ -157,6 +162,7 @@ impl Settings {
             watch_s: settings.watch_s,
             name_server: settings.name_server,
             pins_versions: settings.pins_versions,
+            varies_disks: settings.varies_disks,
             eager: settings.eager,
             date: settings.date,
             date_delay_s: settings.date_delay_s,
