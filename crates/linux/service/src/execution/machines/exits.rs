@@ -89,10 +89,11 @@ impl SharedRun {
         exited.damage.is_unclean |= was_refused;
         // A supervisor would restart it for ever, so a few attempts without faults must do.
         let has_given_up = match may_exit {
-            true => status != Some(0) && exited.late_failures >= MANY_FAILURES,
+            true => exited.late_failures >= MANY_FAILURES,
             false => !was_refused,
         };
-        let has_failed_to_start = has_given_up && state.is_just_started(id);
+        // Status 0 is no sign of damage: a member that was removed from its cluster exits with it.
+        let has_failed_to_start = status != Some(0) && has_given_up && state.is_just_started(id);
         if has_failed_to_start && state.may_be_lost(id) {
             state.lose(id, &format!("exits {why}"));
             drop(state);
