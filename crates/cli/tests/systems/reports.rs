@@ -168,3 +168,41 @@ fn every_printed_command_runs_as_printed() {
     let lines = json(&shell(&format!("{} --json", labeled(&found, "rerun")[0])).exits(1));
     shell(lines[1]["rerun"].as_str().expect("a command")).exits(1);
 }
+
+/// Converts a time or a length of a story to milliseconds, such as `1.5 s` or `250µs`.
+fn milliseconds(text: &str) -> f64 {
+    let text = text.trim_start();
+    let (number, rest) = text.split_at(text.find(char::is_alphabetic).expect("a unit"));
+    let scale = match rest.split(' ').next() {
+        Some("s") => 1e3,
+        Some("ms") => 1.0,
+        Some("µs") => 1e-3,
+        Some("ns") => 1e-6,
+        _ => panic!("no unit in {text}"),
+    };
+    scale * number.trim().parse::<f64>().expect("a number")
+}
+
+#[test]
+fn a_passing_story_says_how_long_a_machine_was_down() {
+    let script = "while read number seed <&4; do call read; done 4<$TRIBUNAL_PLAN";
+    let project = Project::of_server("'ok 0'", script, "check = '--model cas-register'");
+    project.edit("tribunal.toml", "faults = 'none'", "faults = 'crash'");
+    project.edit("tribunal.toml", "operations = 4", "operations = 12");
+
+    let mut crashes = 0;
+    for case in 0..4 {
+        // These seeds are of scheduled cases, whose crashes get their lengths during the run.
+        let story = project.run(&format!("test --seed 0x5cedcdb1c322df8{case}")).out;
+        let mut lines = story.lines();
+        while let Some(crash) = lines.find(|line| line.contains("FAULT crash, down for ")) {
+            let length = crash.rsplit(' ').next().expect("a length");
+            let start = lines.find(|line| line.contains("start, incarnation")).expect("a start");
+
+            let error = milliseconds(start) - milliseconds(crash) - milliseconds(length);
+            assert!(error.abs() < 3.0, "{story}");
+            crashes += 1;
+        }
+    }
+    assert!(crashes > 0);
+}

@@ -11,7 +11,6 @@ use crate::execution::state::faults::MachineAction;
 use crate::execution::state::machine::Code;
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::starts::is_wrong_clock;
-use crate::scenario::timing::length;
 use checkers::Verdict;
 use kernel::{Loss, control};
 use node::NodeId;
@@ -414,19 +413,15 @@ impl Cluster for State {
             self.faults.plan.effective(fault);
         }
         let origin = self.faults.origins.get(self.faults.plan.origin(fault));
-        let (mut shown, heal_at) = (kind.clone(), self.case.as_ref().map(|case| case.heal_at));
-        if let Some((lasts, heal_at)) = length(&mut shown).zip(heal_at).filter(|_| begins) {
-            *lasts =
-                heal_at.saturating_sub(Duration::from_micros(kernel::now() / 1000)).min(*lasts);
-        }
         let text = match kind {
             // The damage is known only when the machine starts.
             Kind::BitRot { .. } => "crash".to_owned(),
-            _ => world::describe_with(&shown, |node| self.name(node)),
+            _ => world::describe_with(&kind, |node| self.name(node)),
         };
         self.note(what, node, Some(origin), &id, || text);
         if begins {
             self.faults.injected_at.insert(fault, kernel::now());
+            self.faults.announcements.push(self.trace.events.len() - 1);
             // The count of a node that this fault stops begins at its restart.
             let stopped = Some(kind.clone()).filter(|kind| STOPPING.has(kind.kind()));
             let stopped =

@@ -17,6 +17,8 @@ pub(in crate::execution) struct Adversary {
     pub(in crate::execution) deferred: Vec<MachineAction>,
     /// When each fault was injected, by its index.
     pub(in crate::execution) injected_at: BTreeMap<usize, u64>,
+    /// The indices of the events at which the plan's faults have begun.
+    pub(in crate::execution) announcements: Vec<usize>,
     pub(in crate::execution) healed: bool,
     /// The time until which `Trial::heal` waits. The body's time limit does not run before.
     pub(in crate::execution) recovered_at: u64,
@@ -43,6 +45,7 @@ impl Adversary {
             links: Links::new(&network, 0, machines),
             deferred: Vec::new(),
             injected_at: BTreeMap::new(),
+            announcements: Vec::new(),
             healed: false,
             recovered_at: 0,
             branch: None,

@@ -10,12 +10,14 @@
 //! - `repeats`: merges repeated file events in the trace
 //! - `transactions`: merges those of SQLite
 //! - `annotations`: adds the details that only a report needs
+//! - `fault_lengths`: the time for which each fault has really lasted
 //! - `fault_names`: names faults as the test does, and tells them from holds
 //! - `logs`: the service's own `tracing` events
 //! - `start_logs`: explains a first run that has failed
 
 pub(super) mod annotations;
 pub(super) mod causes;
+mod fault_lengths;
 pub(super) mod fault_names;
 pub(super) mod hangups;
 mod json;

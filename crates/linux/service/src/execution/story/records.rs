@@ -188,6 +188,7 @@ impl State {
     /// Takes the events. With `package`, each gets the line of that package which caused it, and
     /// repeated writes are merged. Call this after the run.
     pub(in crate::execution) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
+        self.correct_fault_lengths();
         let mut events = std::mem::take(&mut self.trace.events);
         self.describe_preemptions(&mut events);
         self.describe_losses(&mut events, package.is_some());

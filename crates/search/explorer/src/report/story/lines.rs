@@ -10,7 +10,9 @@ use node::{Map, NodeId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::time::Duration;
 use world::parts::{CORRUPT, LOST, Tag, nanos, split_history};
-use world::{Address, Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
+use world::{
+    Address, Edge, EventKind, Fault, FaultKind, Kind, Origin, Place, TraceEvent, describe_with,
+};
 
 /// Returns all lines of a run's story, before any are hidden.
 pub(super) fn lines(
@@ -309,6 +311,8 @@ impl<'a> Narrator<'a> {
                 Some(Place::Message(_)) if self.has_syscalls => format!("{} ─▶ {peer}", event.text),
                 Some(Place::Call(_)) if self.has_syscalls => event.text.clone(),
                 _ if self.is_verbatim => event.text.clone(),
+                // The case has the planned length, and a service's event the real one.
+                _ if self.has_syscalls && fault.is_some_and(has_length) => event.text.clone(),
                 _ => text,
             };
             self.shapes.clear();
@@ -466,6 +470,12 @@ impl<'a> Narrator<'a> {
             }
         }
     }
+}
+
+/// Returns whether the heal can end a fault before its planned time.
+fn has_length(fault: &Fault) -> bool {
+    use FaultKind::{Crash, Cut, Pause, PowerLoss, Reboot, SlowLink, SlowSync};
+    matches!(fault.kind.kind(), Crash | Cut | Pause | PowerLoss | Reboot | SlowLink | SlowSync)
 }
 
 /// Returns whether an event is part of a node's very first start, when it writes its initial state.
