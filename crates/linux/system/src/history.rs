@@ -3,6 +3,8 @@
 //! A checker sees only that text, and answers with numbers of lines. This module turns those back
 //! into times and calls, for the evidence of a pass and the story of a failure.
 
+mod related;
+
 use check::{Check, Judgement};
 use explorer::Verdict;
 use explorer::output::one_line;
@@ -156,6 +158,9 @@ impl History {
 
         for entry in judgement.cited.iter().filter_map(|line| self.on_line(*line)) {
             driver.story().cite(entry.call);
+        }
+        for call in related::calls(&self.entries, &judgement) {
+            driver.story().relate(call);
         }
         judgement
     }

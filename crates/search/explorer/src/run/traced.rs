@@ -20,6 +20,8 @@ pub enum Meaning {
     Resent,
     /// A send belongs to an [`Exchange`].
     Decoded,
+    /// An operation starts that the verdict does not cite, but that may explain those that it does.
+    Related,
 }
 
 #[doc(hidden)]

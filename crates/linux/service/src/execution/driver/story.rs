@@ -54,6 +54,12 @@ impl StoryHandle<'_> {
         self.shared.state().driven.cited.push(call);
     }
 
+    /// Records that the operation of a call helps to explain the cited ones. A story shows it too,
+    /// but shrinking gives it no preference.
+    pub fn relate(self, call: u32) {
+        self.shared.state().driven.related.push(call);
+    }
+
     /// Adds to the campaign's metrics.
     pub fn sample(self, sample: Sample) {
         self.shared.state().driven.samples.push(sample);

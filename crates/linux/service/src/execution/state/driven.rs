@@ -39,6 +39,8 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) history: Option<String>,
     /// The calls that a history's checker has cited.
     pub(in crate::execution) cited: Vec<u32>,
+    /// The calls that a story shows beside those.
+    pub(in crate::execution) related: Vec<u32>,
     /// Whether the clients do nothing, because the test has only a script.
     pub(in crate::execution) hides_clients: bool,
     /// The container in which all commands of the workload run.

@@ -3,7 +3,9 @@
 use crate::evidence::judge::Role;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
+use crate::scenario::event::EventData;
 use checkers::Verdict;
+use explorer::engine::Meaning;
 use kernel::Lookup;
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -152,8 +154,11 @@ impl State {
             None => self.cited_calls(verdict),
         };
         for event in events.iter_mut().filter(|event| event.what == EventKind::Invoke) {
-            if matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id)) {
+            let Some(Origin::Call(id)) = event.origin else { continue };
+            if calls.contains(&id) {
                 event.set_tag(Tag::Cited);
+            } else if verdict.is_violated() && self.driven.related.contains(&id) {
+                event.data = Some(EventData::Story(Meaning::Related));
             }
         }
     }

@@ -2,6 +2,7 @@
 //! unrelated to its failure, so lines are chosen by their relation to the faults, to the operations
 //! that the verdict cites, and to the end of the run.
 
+mod cited;
 mod decoded;
 mod opaque;
 mod races;
@@ -48,6 +49,8 @@ const STALLS: Faults = Faults::of(&[
 enum Reason {
     /// It is a fault, or an operation that the verdict cites.
     Decisive,
+    /// It is the request or the reply of such an operation, or belongs to a related one.
+    Cited,
     /// It names a new leader, or shows which machine has served a cited operation in such a run.
     Election,
     /// It is what a fault has hit or destroyed, or the end of a fault.
@@ -78,7 +81,7 @@ impl Reason {
     /// Returns the length up to which lines with this reason are added to a story.
     fn room(self, is_decoded: bool) -> usize {
         match self {
-            Self::Decisive | Self::Election => usize::MAX,
+            Self::Decisive | Self::Cited | Self::Election => usize::MAX,
             Self::Context | Self::Race | Self::Change | Self::Dependency => 64,
             Self::Related => 56,
             Self::Operation | Self::Step => 48,
@@ -103,6 +106,8 @@ struct Chooser<'a> {
     reasons: Vec<Reason>,
     /// For each line, the first line that it repeats, or itself.
     groups: Vec<usize>,
+    /// The number of lines of related operations. They do not count against the story's length.
+    related_lines: usize,
 }
 
 /// Returns the chosen lines, including log lines, after a summary of the hidden ones.
@@ -148,8 +153,9 @@ pub(super) fn choose(
     }
     all.sort_dyn_by_key(|(line, _)| line.event);
     let (is_decoded, (lines, placed)) = (!placed.is_empty(), all.into_iter().unzip());
-    let (reasons, groups) = Default::default();
-    let mut chooser = Chooser { lines, events, meanings, placed, is_decoded, reasons, groups };
+    let (reasons, groups, related_lines) = Default::default();
+    let mut chooser =
+        Chooser { lines, events, meanings, placed, is_decoded, reasons, groups, related_lines };
     chooser.classify();
     if is_decoded {
         chooser.add_decoded(names);
@@ -183,6 +189,7 @@ pub(super) fn choose(
     }
     chooser.add_opaque(names);
     chooser.demote_replication(names);
+    chooser.add_cited();
     chooser.finish()
 }
 
@@ -497,7 +504,8 @@ impl<'a> Chooser<'a> {
         for (rank, unit) in units {
             if rank.is_some_and(|(reason, _)| {
                 reason <= Reason::Election
-                    || count + unit.len() <= reason.room(self.is_decoded).min(most)
+                    || count + unit.len()
+                        <= reason.room(self.is_decoded).min(most) + self.related_lines
             }) {
                 count += unit.len();
                 unit.into_iter().for_each(|line| is_shown[line] = true);
@@ -512,7 +520,8 @@ impl<'a> Chooser<'a> {
         let mut most = if self.is_decoded { limit } else { usize::MAX };
         loop {
             let rows = self.rows(&self.select(most));
-            if !self.is_decoded || rows.len() <= limit + 1 || most <= MAX_DECODED / 2 {
+            let fits = rows.len() <= limit + 1 + self.related_lines;
+            if !self.is_decoded || fits || most <= MAX_DECODED / 2 {
                 return rows;
             }
             most -= 1;
@@ -570,7 +579,11 @@ impl<'a> Chooser<'a> {
             };
             let clip = if self.is_opaque(index) { opaque::clip_message } else { clip };
             let line = Line { text: clip(&line.text, width) + &count, ..line.clone() };
-            Chosen { line, placed: self.placed[index] }
+            Chosen {
+                line,
+                placed: self.placed[index],
+                is_cited: self.reasons[index] == Reason::Cited,
+            }
         };
         let chosen = Vec::from_iter((0..self.lines.len()).filter(|line| is_shown[*line]).map(row));
         summary

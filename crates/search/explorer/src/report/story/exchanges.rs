@@ -64,6 +64,8 @@ struct Transfer {
 pub(super) struct Chosen<'a> {
     pub(super) line: Line,
     pub(super) placed: Option<&'a Placed<'a>>,
+    /// Whether it is a request of a cited or a related operation.
+    pub(super) is_cited: bool,
 }
 
 impl Placed<'_> {
@@ -272,17 +274,17 @@ enum ReplyPlace {
     Inline,
     /// On a line of its own, at this time.
     Separate(u64),
-    /// Nowhere, because the line that ends the client's operation has the same result.
+    /// Nowhere, because the next line of its client says that the operation has succeeded.
     Omitted,
 }
 
 /// Adds the replies to the chosen lines, and returns all lines in the order of their times.
 pub(super) fn add_replies(chosen: &[Chosen<'_>], events: &[TraceEvent]) -> Vec<Line> {
     let mut lines = Vec::new();
-    for (index, Chosen { line, placed }) in chosen.iter().enumerate() {
+    for (index, Chosen { line, placed, is_cited }) in chosen.iter().enumerate() {
         let mut line = line.clone();
         if let Some(placed) = placed {
-            match place_reply(placed, &chosen[index + 1..], events) {
+            match place_reply(placed, *is_cited, &chosen[index + 1..], events) {
                 ReplyPlace::Inline => line.text += &format!(" {}", placed.reply()),
                 ReplyPlace::Separate(at) => {
                     let reminder = clip(&placed.exchange.request, REMINDER_WIDTH);
@@ -303,7 +305,12 @@ pub(super) fn add_replies(chosen: &[Chosen<'_>], events: &[TraceEvent]) -> Vec<L
 ///
 /// For example, an `UPDATE` that waits for a lock is answered after another connection's `COMMIT`.
 /// With the reply on its own line, the reader can see that wait.
-fn place_reply(placed: &Placed<'_>, later: &[Chosen<'_>], events: &[TraceEvent]) -> ReplyPlace {
+fn place_reply(
+    placed: &Placed<'_>,
+    is_cited: bool,
+    later: &[Chosen<'_>],
+    events: &[TraceEvent],
+) -> ReplyPlace {
     let exchange = placed.exchange;
     let Some(replied_at) = exchange.replied_at else { return ReplyPlace::Inline };
 
@@ -314,7 +321,9 @@ fn place_reply(placed: &Placed<'_>, later: &[Chosen<'_>], events: &[TraceEvent])
         return ReplyPlace::Inline;
     }
 
+    // A client may have taken a refusal for a success, so a cited operation needs the real reply.
     if exchange.is_http
+        && !is_cited
         && !placed.is_disturbed(u64::MAX)
         && let Some(senders_next) = later.iter().find(|other| other.line.node == placed.line.node)
         && events[senders_next.line.event].what == EventKind::Ok
