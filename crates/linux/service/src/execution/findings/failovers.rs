@@ -1,17 +1,14 @@
 //! Notices failovers, so that a report can say whether the search has reached any.
 //!
-//! A machine is *out* if it is down, paused or stalled, or is cut off from most of its group. A
-//! *failover* is an operation that succeeds while a machine is out, after one of the same kind has
-//! failed on a server that is not. That needs no knowledge of leaders, and no verdict rests on it.
-//!
-//! A follower refuses writes during any outage, and the leader then accepts one. So a success does
-//! not count if its server has answered all along.
+//! This file says what has happened to the calls and the machines. `state::failovers` has the rule.
 
 use crate::evidence::Fact;
 use crate::execution::state::State;
+use crate::execution::state::failovers::EndedCall;
 use crate::scenario::roles::CallRole;
 use node::NodeId;
 use std::collections::BTreeSet;
+use world::EventKind;
 
 impl State {
     /// Records the end of one of the case's calls.
@@ -35,31 +32,38 @@ impl State {
             }
         };
         let server = call.to;
-        let is_reachable = self.is_connected(self.client(call.client), server);
-        let began = *self.clients.queues.taken.get(&id)?;
+        let client = self.client(call.client);
+        let is_reachable = self.is_connected(client, server) && self.is_connected(server, client);
+        let began = *self.clients.queues.taken.get(&id).filter(|_| is_reachable)?;
 
+        self.note_changes();
         let nodes = (0..self.machines.len() as u16).map(NodeId);
         let out = Vec::from_iter(nodes.filter(|node| self.is_out(*node)));
-        let failovers = &mut self.clients.failovers;
-        if failovers.out != out {
-            failovers.kinds.values_mut().for_each(|kind| kind.failing_since = None);
-            failovers.out = out;
-        }
-
-        let availability = failovers.kinds.entry(kind).or_default();
-        let is_outage = !failovers.out.is_empty() && !failovers.out.contains(&server);
-        if !is_answered {
-            availability.server.take_if(|latest| *latest == server);
-            if is_outage && is_reachable {
-                availability.failing_since.get_or_insert(began);
-            }
-            return Some(());
-        }
-
-        let has_changed = availability.server.replace(server) != Some(server);
-        let since = availability.failing_since.take().filter(|_| is_outage && has_changed)?;
-        failovers.longest = failovers.longest.max(Some(kernel::now() - since));
+        let call = EndedCall { kind, server, began, ended: kernel::now(), is_answered };
+        self.clients.failovers.note_call(call, out);
         Some(())
+    }
+
+    /// Passes on the faults that have begun or ended since the previous call.
+    fn note_changes(&mut self) {
+        let failovers = &mut self.clients.failovers;
+
+        for event in self.trace.events.iter().skip(failovers.seen_events) {
+            match event.what {
+                EventKind::Fault => failovers.note_change(event.at),
+                EventKind::Lifted => failovers.note_return(event.node, event.at),
+                EventKind::Boot if event.incarnation > 1 => {
+                    failovers.note_return(event.node, event.at);
+                }
+                _ => {}
+            }
+        }
+        failovers.seen_events = self.trace.events.len();
+
+        if failovers.seen_random_faults < self.trace.drawn.len() {
+            failovers.seen_random_faults = self.trace.drawn.len();
+            failovers.note_change(kernel::now());
+        }
     }
 
     /// Returns whether a machine of a replicated group cannot take part in it.

@@ -1,10 +1,10 @@
 //! The clients of a run: the calls that they have yet to make, and the history of the others.
 
+use super::failovers::Failovers;
 use crate::workload::{Lines, Workload};
 use explorer::Data;
 use history::{Actor, Event, What};
 use kernel::control;
-use node::NodeId;
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::task::Waker;
@@ -29,26 +29,6 @@ pub(in crate::execution) struct Clients {
     pub(in crate::execution) last_call: u64,
     pub(in crate::execution) failovers: Failovers,
     next_process: u32,
-}
-
-/// What the ends of calls have shown about failovers.
-#[derive(Default)]
-pub(in crate::execution) struct Failovers {
-    /// The machines that were out when the latest call ended.
-    pub(in crate::execution) out: Vec<NodeId>,
-    /// The progress of each kind of operation.
-    pub(in crate::execution) kinds: BTreeMap<String, Availability>,
-    /// The duration of the longest failover so far, in nanoseconds.
-    pub(in crate::execution) longest: Option<u64>,
-}
-
-/// How the system has lately served one kind of operation.
-#[derive(Default)]
-pub(in crate::execution) struct Availability {
-    /// The machine that has answered last, unless it has failed since.
-    pub(in crate::execution) server: Option<NodeId>,
-    /// The start of the first attempt that has failed during the current outage.
-    pub(in crate::execution) failing_since: Option<u64>,
 }
 
 impl Clients {

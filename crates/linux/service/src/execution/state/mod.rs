@@ -20,6 +20,7 @@ pub(super) mod clients;
 pub(super) mod collector;
 pub(super) mod contained;
 pub(super) mod driven;
+pub(super) mod failovers;
 pub(super) mod faults;
 pub(super) mod invariants;
 pub(super) mod machine;
