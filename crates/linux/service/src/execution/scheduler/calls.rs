@@ -68,7 +68,7 @@ impl Scheduler {
         self.add_call(role, client, to).await
     }
 
-    fn client(&self, client: usize) -> NodeId {
+    pub(super) fn client(&self, client: usize) -> NodeId {
         NodeId((self.nodes.len() + client) as u16)
     }
 

@@ -11,6 +11,7 @@
 //! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
 //! - `tour`: rounds that wait for a failover, however long it takes
+//! - `deposed`: a tour's rounds for a leader that does not know that it has been replaced
 //! - `style`: the odds of each step, which differ from case to case
 //! - `odds`: the odds that do not
 //! - `calls`: makes calls, and learns which nodes answer
@@ -19,6 +20,7 @@
 //! - `sample`: what the nodes do for an update, and so where to aim
 
 mod calls;
+mod deposed;
 mod draft;
 mod faults;
 mod idle;

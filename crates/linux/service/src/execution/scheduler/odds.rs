@@ -57,3 +57,7 @@ pub(super) const VISITOR_BRIDGES: Percent = Percent(50);
 pub(super) const READ_BEFORE_UPDATE: Percent = Percent(50);
 /// A victim that is cut off gets an update before the others can replace it.
 pub(super) const UPDATE_WHILE_CUT_OFF: Percent = Percent(70);
+/// A leader's round sends it a burst of updates that it cannot commit, and hits its successor.
+pub(super) const BURST: Percent = Percent(25);
+/// Otherwise, it is paused where no client reaches it.
+pub(super) const HIDDEN_PAUSE: Percent = Percent(30);

@@ -117,7 +117,9 @@ impl Scheduler {
 
             let Some(victim) = self.next_victim().filter(|_| self.calls_left > 0) else { return };
             self.victim = Some(victim);
-            self.tour_round(victim).await;
+            if !self.depose(victim).await {
+                self.tour_round(victim).await;
+            }
         }
     }
 
@@ -173,7 +175,12 @@ impl Scheduler {
         if let Some(kind) = damage {
             self.damage(victim, kind).await;
         }
-        self.visit(victim).await;
+        self.visit(victim, None).await;
+        self.end_round(victim).await;
+    }
+
+    /// Brings all machines back, and reads.
+    pub(super) async fn end_round(&mut self, victim: NodeId) {
         self.recover_in_turn().await;
 
         if self.persist(Role::Read).await && self.chance(odds::READ_VICTIM_FIRST) {
@@ -257,14 +264,14 @@ impl Scheduler {
     }
 
     /// Returns whether enough of a node's group is available to replace it. One of two may be.
-    fn has_quorum(&self, node: NodeId) -> bool {
+    pub(super) fn has_quorum(&self, node: NodeId) -> bool {
         let members = self.shared.state().members(node);
         let available = self.available().into_iter().filter(|other| members.contains(other));
         2 * available.count() >= members.len()
     }
 
     /// Waits until the available machines have made an update.
-    async fn await_failover(&mut self) {
+    pub(super) async fn await_failover(&mut self) {
         if self.draft.servers.is_none() {
             // A Rust test has few calls to spend on an election.
             self.settle().await;
@@ -292,13 +299,16 @@ impl Scheduler {
         }
     }
 
-    /// Calls a victim that may still believe that it leads.
-    async fn visit(&mut self, victim: NodeId) {
+    /// Calls a victim that may still believe that it leads. The style draws a missing `role`.
+    pub(super) async fn visit(&mut self, victim: NodeId, role: Option<Role>) {
         let own = self.outages.iter().find(|outage| outage.nodes.contains(&victim));
         let Some(outage) = own.filter(|outage| outage.keeps_process()) else { return };
         let is_paused = outage.is(FaultKind::Pause);
 
-        let role = if self.chance(self.style.stale_reads) { Role::Read } else { Role::Update };
+        let role = role.unwrap_or_else(|| match self.chance(self.style.stale_reads) {
+            true => Role::Read,
+            false => Role::Update,
+        });
         let Some(call) = self.call(role, victim).await else { return };
         if is_paused {
             // The request waits in the victim's socket, and races with the news of the failover.
@@ -328,18 +338,36 @@ impl Scheduler {
         self.await_answer(call).await
     }
 
+    /// Repeats an operation on a server that has failed it. Another one's success may be due to a
+    /// failover, or that one may have led all along.
+    async fn ask_again(&mut self, role: Role, server: Option<NodeId>) -> Option<()> {
+        let server = server?;
+        let responder = self.responder;
+
+        self.calls_left += 1;
+        let call = self.call(role, server).await?;
+        self.await_end(call, MAX_ATTEMPT).await;
+        self.responder = responder;
+        Some(())
+    }
+
     /// Tries the available servers in turn until one answers, for as long as a failover may take.
     pub(super) async fn persist(&mut self, role: Role) -> bool {
         let deadline = kernel::now().saturating_add(self.tour().wait).min(self.limit);
         let is_program = self.draft.servers.is_some();
         let mut pause = FIRST_PAUSE;
         let mut server = self.server();
+        let mut failed = Vec::new();
 
         for attempt in 1.. {
             let Some(call) = self.call(role, server).await else { return false };
             if self.await_end(call, MAX_ATTEMPT).await {
+                if is_program && !self.outages.is_empty() && !failed.contains(&server) {
+                    self.ask_again(role, failed.first().copied()).await;
+                }
                 return true;
             }
+            failed.push(server);
             self.calls_left += u16::from(is_program);
 
             // Only the leader may answer, so each server gets one attempt without a pause.
