@@ -42,6 +42,7 @@ def ask(index: int, request: str) -> str:
 def format_http(path: str, body: str) -> str:
     """Formats a response. `$ERROR_STATUS` is the status of an error, whose text only a 200 has."""
     status = os.environ.get("ERROR_STATUS", "503") if body.startswith("error") else "200"
+    status = "404" if body == "missing\n" else status
     location = f"Location: http://db-{3 - INDEX}:{PORT}{path}\r\n" if status == "307" else ""
     body = body if status == "200" else ""
     return f"HTTP/1.1 {status} -\r\n{location}Content-Length: {len(body)}\r\n\r\n{body}"

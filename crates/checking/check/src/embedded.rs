@@ -103,6 +103,12 @@ impl Check {
         })
     }
 
+    /// Returns whether only the last read must have all the elements that were added.
+    pub fn judges_last_read(&self) -> bool {
+        let names = ["set", "set-full", "broadcast", "g-set"];
+        self.against.checker.is_some_and(|checker| names.contains(&checker.name))
+    }
+
     /// Returns whether the model has states in which a healthy system refuses a function.
     pub fn may_refuse(&self, function: &str) -> bool {
         let judge = self.against.model.or(self.against.checker);

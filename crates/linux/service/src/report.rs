@@ -286,6 +286,7 @@ impl Campaign<'_> {
         lines.extend(self.mask_lines().map(|line| format!("  {line}")));
         lines.extend(details(self.late_line()));
         lines.extend(self.failover_line());
+        lines.extend(self.uncounted_lines());
         lines.extend(self.unfamiliar_line());
         if self.has_sagas() {
             let cases = totals.cases(&Fact::Canceled);
@@ -352,6 +353,7 @@ impl Campaign<'_> {
         json!({
             "limits": Value::from_iter(limits.chain(self.general_limits())),
             "failovers": { "cases": cases, "longest_ms": longest_ms },
+            "uncounted": self.uncounted_json(),
             "settings": self.settings_json(),
             "invariants": Value::from_iter(self.compared()),
             "checked": Value::from_iter(self.checks()),
@@ -453,9 +455,9 @@ impl Campaign<'_> {
             && self.failovers().cases == 0
         {
             warnings.push(
-                "no case had a failover: no operation succeeded during an outage in which another \
-                 had failed. A system without a leader has none. If one takes over a minute, set \
-                 `fault_period`"
+                "no case had a failover: no server began to answer again while another was out. \
+                 A system has none without a leader, or if nothing promotes its standby. If one \
+                 takes over a minute, set `fault_period`"
                     .to_owned(),
             );
         }

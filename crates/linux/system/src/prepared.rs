@@ -21,7 +21,7 @@ use std::time::{Duration, UNIX_EPOCH};
 /// The keys that no step depends on: at the top of the file, and in `[workload]`.
 const UNUSED: &str = "seeds calls faults fault_period deadline_s allow_unchecked ignore expected \
     shrink shrink_runs run script final operations pace recovery_time requests state mask exact \
-    journey replies pending retry";
+    journey replies pending retry success";
 
 /// The hint for a failed step on a machine that depends on others.
 const ALONE: &str = "\n  note     no other machine runs during a machine's `setup` or `prepare`. \

@@ -209,6 +209,12 @@ pub fn responses(mut sent: &[u8], mut read: &[u8]) -> Vec<Option<Frame>> {
     responses
 }
 
+/// Returns the status of a connection's first response, even if the rest of that is missing.
+pub fn first_status(read: &[u8]) -> Option<u16> {
+    let digits = read.strip_prefix(b"HTTP/1.")?.get(2..5)?;
+    str::from_utf8(digits).ok()?.parse().ok()
+}
+
 /// Removes interim responses, such as `100 Continue`, from the start of what a client has read.
 /// Returns whether the whole head of another response follows.
 pub fn skip_to_final_head(read: &mut Vec<u8>) -> bool {

@@ -6,7 +6,7 @@
 //! at the first block of headers that is damaged.
 
 use super::http::{SHOWN_HEADERS, intent_of};
-use super::{Exchange, HTTP2_PREFACE, Language, Reader, opaque, text};
+use super::{Exchange, HTTP2_PREFACE, Language, Reader, Stream, opaque, text};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -318,6 +318,9 @@ pub(super) fn decode(
             server.go_aways.iter().find(|notice| notice.last_stream < stream)
         {
             exchange.answer(notice.bytes.clone(), Err(format!("GOAWAY {}", notice.error)));
+        } else if request.is_grpc() {
+            let has_body = server.streams.get(&stream).is_some_and(|half| !half.body.is_empty());
+            exchange.stream = Some(if has_body { Stream::Answering } else { Stream::Silent });
         }
         exchanges.push(exchange);
     }

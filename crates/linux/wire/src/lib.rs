@@ -64,6 +64,17 @@ pub struct Exchange {
     pub reply: Option<Message>,
     /// Whether the reply is an error.
     pub is_error: bool,
+    /// Set for a gRPC call whose reply has not ended.
+    pub stream: Option<Stream>,
+}
+
+/// The progress of a gRPC call that is still open.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stream {
+    /// The server has sent no message.
+    Silent,
+    /// It has sent at least a part of one.
+    Answering,
 }
 
 /// Decodes the connections of one run, in the order in which they were opened.
@@ -111,7 +122,7 @@ impl Exchange {
         text: impl Into<String>,
     ) -> Self {
         let request = Message { bytes, text: text.into() };
-        Self { request, language, intent, reply: None, is_error: false }
+        Self { request, language, intent, reply: None, is_error: false, stream: None }
     }
 
     /// Sets the reply. `Err` holds the text of an error that the server has sent.

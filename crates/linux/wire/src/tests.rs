@@ -245,6 +245,18 @@ fn http2_has_methods_and_statuses_but_no_passwords() {
 }
 
 #[test]
+#[cfg(feature = "http2")]
+fn a_grpc_call_is_an_open_stream_until_its_reply_ends() {
+    let grpc = recordings("h2-").into_iter().find(|recording| recording.name == "h2-grpc");
+    let Recording { requests, replies, .. } = grpc.expect("a recording of gRPC");
+
+    let first_call = |len| Decoder::default().decode(&requests, &replies[..len])[0].stream;
+    let mut states = Vec::from_iter((0..=replies.len()).map(first_call));
+    states.dedup();
+    assert_eq!(states, [Some(Stream::Silent), Some(Stream::Answering), None]);
+}
+
+#[test]
 fn other_protocols_show_their_text_or_hex() {
     for (bytes, shown) in [
         (&b"\x50\x02\0\x01"[..], "50 02 00 01"),

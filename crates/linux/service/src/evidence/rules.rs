@@ -81,6 +81,7 @@ impl Campaign<'_> {
         reasons.extend(self.unreachable().map(Reason::from));
         reasons.extend(self.nothing_to_lose().map(Reason::from));
         reasons.extend(self.unclear_failures());
+        reasons.extend(self.unexplained_outputs());
         reasons.extend(self.nothing_checked());
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
@@ -98,7 +99,7 @@ impl Campaign<'_> {
     }
 
     /// Returns a reason with its seed, and the setting with which a test accepts it.
-    fn unless_intended(&self, name: &str, seed: Seed, text: String) -> Option<Reason> {
+    pub(super) fn unless_intended(&self, name: &str, seed: Seed, text: String) -> Option<Reason> {
         let word = fault_word(name);
         let text = format!(
             "{text}. See seed {seed}. If that is intended, set `allow_unchecked = [{word:?}]`"
@@ -257,9 +258,12 @@ impl Campaign<'_> {
         let mut reasons = Vec::new();
         for (kind, &(attempts, successes, seed)) in &self.totals.operations {
             if successes == 0 && attempts >= MIN_ATTEMPTS {
+                let detail = self.commonest_output(kind).map_or_else(
+                    || "fix the client, or choose arguments that can succeed".to_owned(),
+                    |output| format!("most often, {output}"),
+                );
                 let text = format!(
-                    "the operation {kind:?} never succeeded, in {attempts} attempts: fix \
-                         the client, or choose arguments that can succeed"
+                    "the operation {kind:?} never succeeded, in {attempts} attempts: {detail}"
                 );
                 reasons.extend(self.unless_intended(kind, seed, text));
             }

@@ -9,7 +9,7 @@ use super::{Service, ServiceCase, anchors};
 use node::{Rng, mix};
 use std::time::Duration;
 use world::case::Clients;
-use world::{Fault, FaultKind, Kind, Network, Origin, Place, Seed};
+use world::{Fault, FaultKind, Faults, Kind, Network, Origin, Place, Seed};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"startups");
@@ -33,9 +33,13 @@ pub(crate) fn of(case: &ServiceCase) -> Option<Start> {
     Settings::of(&case.nodes).start
 }
 
+/// The kinds of faults that make a clock wrong from the start.
+pub(crate) const WRONG_CLOCKS: Faults =
+    Faults::of(&[FaultKind::Rate, FaultKind::WallOffset, FaultKind::WallDrift]);
+
 /// Returns whether a fault makes a clock wrong from the start.
 pub(crate) fn is_wrong_clock(fault: &Fault) -> bool {
-    matches!(fault.kind, Kind::Rate { .. } | Kind::WallOffset { .. } | Kind::WallDrift { .. })
+    WRONG_CLOCKS.has(fault.kind.kind())
 }
 
 pub(super) fn is_wrong_rate(fault: &Fault) -> bool {

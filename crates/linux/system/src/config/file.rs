@@ -1,6 +1,7 @@
 //! The format of a `tribunal.toml`. `docs/reference/configuration.md` describes each key.
 
 use super::compose::{Composed, Managed};
+use super::replicas::Success;
 use super::vary::Values;
 use crate::maelstrom::{Kind, Topology};
 use crate::requests::keys::{Canceled, Request, State};
@@ -264,6 +265,7 @@ pub(crate) struct Workload {
     pub(crate) write: Option<Script>,
     pub(crate) add: Option<Script>,
     pub(crate) read: Option<Script>,
+    pub(crate) success: Option<Spanned<Success>>,
     pub(crate) script: Option<Script>,
     pub(crate) r#final: Option<Script>,
     pub(crate) journey: Option<Script>,

@@ -1,9 +1,32 @@
-//! Checks the keys that describe a replicated system: `servers`, `write`, `add`, `read` and
-//! `may_lose`.
+//! Checks the keys that describe a replicated system: `servers`, `write`, `add`, `read`,
+//! `success` and `may_lose`.
 
 use super::file::{File, Workload};
 use super::mistake::{Mistake, mistake};
 use check::Check;
+use serde::Deserialize;
+
+/// The value of `success`: the texts of which a successful update prints at least one.
+#[derive(Deserialize)]
+#[serde(try_from = "toml::Value")]
+pub(crate) struct Success(pub(crate) Vec<String>);
+
+impl TryFrom<toml::Value> for Success {
+    type Error = &'static str;
+
+    fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
+        let texts = match value {
+            toml::Value::String(text) => vec![text],
+            list => list.try_into().unwrap_or_default(),
+        };
+
+        // Every output contains the empty text.
+        if texts.is_empty() || texts.iter().any(|text| text.trim().is_empty()) {
+            return Err("expected a text that only a successful update prints, or a list of them");
+        }
+        Ok(Self(texts))
+    }
+}
 
 /// Checks those keys, and gives the commands that replace a client their checker.
 pub(super) fn apply(file: &mut File) -> Result<(), Mistake> {
@@ -34,9 +57,10 @@ fn check_commands(workload: &Workload) -> Result<(), Mistake> {
     }
 
     let Some(update) = workload.update() else {
-        return match &workload.read {
-            Some(read) => mistake(read, "`read` needs `write` or `add`"),
-            None => Ok(()),
+        return match (&workload.read, &workload.success) {
+            (Some(read), _) => mistake(read, "`read` needs `write` or `add`"),
+            (_, Some(success)) => mistake(success, "`success` needs `write` or `add`"),
+            _ => Ok(()),
         };
     };
     if workload.read.is_none() {

@@ -1,7 +1,6 @@
 //! Follows one client program, and records its operations.
 
-use super::commands::{Attempt, Samples};
-use super::plan::Line;
+use super::commands::Attempt;
 use super::turns::Turns;
 use super::{HISTORY, Run};
 use crate::history::Entry;
@@ -11,19 +10,11 @@ use node::NodeId;
 use serde_json::Value;
 use serial_oracle::json;
 use service::Failure;
-use service::driver::{Assignment, CallRole, Event, Operation, Role};
+use service::driver::{Event, Operation, Role};
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::process::{Command, Output};
 use std::time::Duration;
-use tokio::time::sleep;
-
-/// The number of the first sample's line. A case's calls have lower ones.
-const FIRST_SAMPLE: u32 = 99_999;
-/// How long a cluster that is ready may still refuse every update.
-const SAMPLE_TIME: Duration = Duration::from_secs(30);
-/// The step by which the pauses between those attempts grow.
-const SAMPLE_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Client<'a> {
     run: &'a Run<'a>,
@@ -141,7 +132,7 @@ impl<'a> Client<'a> {
             };
             let is_killed = result.is_none();
             let result = result.unwrap_or_else(|| Err("ends with its client's crash".to_owned()));
-            self.read(&Attempt::completion(result)).await;
+            self.end(result).await;
 
             if is_killed && driver.recovery().is_added() {
                 return false;
@@ -152,46 +143,15 @@ impl<'a> Client<'a> {
         true
     }
 
-    /// Makes an update and reads it back, to learn what success looks like. An error says what the
-    /// latest attempt has done instead.
-    pub(super) async fn take_samples(&mut self) -> Result<Samples, String> {
-        let driver = self.run.driver;
-        driver.commands().take_role(self.role);
-        let servers = driver.calls().servers();
-        let deadline = driver.now() + SAMPLE_TIME;
-
-        let mut number = FIRST_SAMPLE;
-        loop {
-            let server = servers[number as usize % servers.len()];
-            match self.sample(number, server).await {
-                Ok(samples) => return Ok(samples),
-                Err(why) if driver.now() >= deadline => {
-                    return Err(format!("on {}, {why}", driver.name(server)));
-                }
-                // The cluster may still be electing a leader, or only that may accept updates.
-                Err(_) => sleep(SAMPLE_PAUSE * (number - FIRST_SAMPLE).min(10)).await,
-            }
-            number += 1;
-        }
+    /// Records the start of an operation that is no line of the plan.
+    pub(super) async fn begin(&mut self, attempt: &Attempt<'_>, server: NodeId) {
+        self.turns.server.set(Some(server));
+        self.read(&attempt.invocation()).await;
     }
 
-    async fn sample(&mut self, number: u32, server: NodeId) -> Result<Samples, String> {
-        let attempt = |role| {
-            Attempt::new(self.run, Line { number, assignment: Some(Assignment { role, server }) })
-        };
-        let update = attempt(CallRole::Update);
-        let read = attempt(CallRole::Read);
-        self.turns.server.set(Some(server));
-
-        // To the checker, both commands are one update, which has taken effect if it is read back.
-        self.read(&update.invocation()).await;
-        let samples = Samples::take(&update, &read).await;
-        let result = samples
-            .as_ref()
-            .map(|_| update.value())
-            .map_err(|why| format!("is not confirmed: {why}"));
+    /// Records the end of the latest operation.
+    pub(super) async fn end(&mut self, result: Result<Value, String>) {
         self.read(&Attempt::completion(result)).await;
-        samples
     }
 
     /// Runs the program during a shared start, and then waits until it may go on.

@@ -9,12 +9,17 @@
 
 mod client;
 mod commands;
+mod final_reads;
+mod looks;
 mod plan;
 mod proxy;
 mod recovery;
+mod replies;
+mod samples;
 mod script;
 mod template;
 pub(crate) mod turns;
+mod uncounted;
 
 use crate::assertions::Assertions;
 use crate::config::file::{File, Workload};
@@ -24,11 +29,12 @@ use crate::requests::journey::Journey;
 use crate::requests::requester::{Requester, Scene};
 use crate::shell;
 use client::Client;
-use commands::Samples;
 use explorer::output::{describe_output, did_not_load, error_line, gist};
 use explorer::{Anomaly, Verdict};
+use final_reads::FinalReads;
 use futures_util::future::{FutureExt as _, join_all, join4};
 use node::NodeId;
+use samples::{Sampler, Samples};
 use service::Trial;
 use service::driver::{Driver, Event, Fact, LIMIT, PLAN, Parts, Role};
 use std::cell::{Cell, OnceCell, RefCell};
@@ -36,6 +42,7 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
 use turns::Turns;
+use uncounted::Tally;
 
 pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 /// The file to which `fault` writes its arguments.
@@ -57,6 +64,9 @@ pub(crate) struct Run<'a> {
     fresh_line: Cell<u32>,
     /// What success looks like, if commands replace the client program.
     samples: OnceCell<Samples>,
+    /// The results of those commands.
+    tally: RefCell<Tally>,
+    final_reads: RefCell<FinalReads>,
     /// The scene of a journey, once it has been reached.
     pub(crate) scene: OnceCell<Scene>,
 }
@@ -94,6 +104,8 @@ pub(crate) async fn run(
         history,
         fresh_line,
         samples: OnceCell::new(),
+        tally: RefCell::default(),
+        final_reads: RefCell::default(),
         scene: OnceCell::new(),
     };
     if let Some(name) = workload.template.as_ref().filter(|_| !driver.preparation().only_prepares())
@@ -196,8 +208,12 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
         }
         None => {}
     }
+    run.report_uncounted();
+    let final_reads = run.final_reads.take();
+    final_reads.end_history(&mut run.history.borrow_mut());
+
     let history = run.history.borrow().clone();
-    let verdict = match &workload.check {
+    let mut verdict = match &workload.check {
         _ if history.entries.is_empty() => Verdict::Holds,
         Some(check) => history.judge(driver, check).await,
         None => {
@@ -205,6 +221,8 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
             Verdict::Holds
         }
     };
+    final_reads.explain(run, &mut verdict);
+
     let is_control = driver.recovery().is_control();
     if is_control || verdict.holds() {
         run.check_recovery(operations, driver.now() - began).await;
@@ -232,7 +250,9 @@ impl Run<'_> {
     /// Learns what a successful `write`, `add` or `read` looks like, or else ends the run.
     async fn take_samples(&self) {
         let turns = Turns::new(self, Role::Setup, 0);
-        let samples = match Client::new(self, Role::Setup, &turns).take_samples().await {
+        self.driver.commands().take_role(Role::Setup);
+        let client = &mut Client::new(self, Role::Setup, &turns);
+        let samples = match Sampler::new(self, client).take().await {
             Ok(samples) => samples,
             Err(why) => {
                 let hint =
@@ -243,6 +263,10 @@ impl Run<'_> {
             }
         };
         self.samples.get_or_init(|| samples);
+    }
+
+    fn samples(&self) -> &Samples {
+        self.samples.get().expect("the samples come before the clients")
     }
 
     /// Works through the plan of a test with `servers`: with its commands, or with its program.

@@ -2,7 +2,7 @@
 
 use super::Run;
 use node::{NodeId, mix};
-use service::driver::{Assignment, CallRole};
+use service::driver::{Assignment, CallRole, Fact, WELL};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -10,12 +10,18 @@ use tokio::time::sleep;
 /// How long all servers may keep failing after the heal. A failover may still be under way.
 const FAILOVER_TIME: Duration = Duration::from_secs(120);
 /// The time in which replicas get the final update, unless the file has a `recovery_time`.
-const REPLICATION_TIME: Duration = Duration::from_secs(1);
+pub(super) const REPLICATION_TIME: Duration = Duration::from_secs(1);
 /// How long a server may then keep failing its read. A follower may refuse them all.
 const CATCH_UP_TIME: Duration = Duration::from_secs(20);
-/// The first and the longest pause between two attempts on one server.
+/// How long its reads may lack a number. That is the time in which any system must recover.
+const LAG_TIME: Duration = WELL;
+/// The first and the longest pause between two attempts on a server that fails.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(8);
+
+const READS_NEED_UPDATE: &str = "after the faults, every server refused to read until the next \
+    update, which hides any data that was lost. If `read` fails for a missing key, make it print \
+    nothing instead";
 
 /// One line of the plan, which stands for one operation.
 #[derive(Clone, Copy)]
@@ -61,8 +67,12 @@ pub(super) struct FinalCalls {
     untried: usize,
     /// The length of that pause.
     pause: Duration,
-    /// When the step gives up.
+    /// When the step gives up on servers that fail.
     deadline: Duration,
+    /// When it gives up on those that lack a number.
+    lag_deadline: Duration,
+    /// Whether no server has answered the first read.
+    lacks_first_read: bool,
     has_begun: bool,
 }
 
@@ -70,9 +80,10 @@ impl FinalCalls {
     pub(super) fn new(run: &Run<'_>) -> Self {
         let mut servers = VecDeque::from(run.driver.calls().servers());
         servers.retain(|server| !run.is_lost(*server));
-        // A checker of sets judges only the last read, so each server is the last in some cases.
+        // The order of the reads may matter, as when one repairs a replica.
         let first = run.driver.seed().unwrap_or(0) % servers.len().max(1) as u64;
         servers.rotate_left(first as usize);
+        run.final_reads.take();
 
         Self {
             step: Step::FirstRead,
@@ -80,6 +91,8 @@ impl FinalCalls {
             servers,
             pause: FIRST_PAUSE,
             deadline: run.driver.now() + FAILOVER_TIME,
+            lag_deadline: Duration::ZERO,
+            lacks_first_read: false,
             has_begun: false,
         }
     }
@@ -103,23 +116,52 @@ impl FinalCalls {
             return self.next_step(run).await;
         }
 
-        if has_succeeded {
-            self.servers.pop_front();
-        } else {
-            self.servers.rotate_left(1);
-        }
+        let server = self.servers.pop_front().expect("the operation had a server");
         self.untried -= 1;
+        if has_succeeded {
+            self.note_read(run, server);
+        } else {
+            run.final_reads.borrow_mut().add_failure(server);
+            self.servers.push_back(server);
+        }
         if self.untried > 0 || self.servers.is_empty() {
             return;
         }
 
         // Only the leader may answer, so a pause comes only once every server has had an attempt.
-        if run.driver.now() + self.pause > self.deadline {
+        let now = run.driver.now();
+        let is_late = now + self.pause > self.deadline;
+        if is_late && self.step == Step::Reads && now < self.lag_deadline {
+            self.servers.retain(|server| run.final_reads.borrow().lags(*server));
+        } else if is_late {
+            self.lacks_first_read |= self.step == Step::FirstRead;
             return self.next_step(run).await;
         }
-        sleep(self.pause).await;
-        self.pause = MAX_PAUSE.min(2 * self.pause);
+
+        if !self.servers.is_empty() {
+            sleep(self.pause).await;
+        }
+        // A number that is still missing is probably lost, and each read costs time.
+        self.pause = if is_late { 2 * self.pause } else { MAX_PAUSE.min(2 * self.pause) };
         self.untried = self.servers.len();
+    }
+
+    /// Decides which servers are read again, after one has answered its final read.
+    fn note_read(&mut self, run: &Run<'_>, server: NodeId) {
+        if std::mem::take(&mut self.lacks_first_read) {
+            run.driver.evidence().add_fact(Fact::Warning(READS_NEED_UPDATE.to_owned()));
+        }
+
+        let reads = &mut *run.final_reads.borrow_mut();
+        for other in reads.add(run, server) {
+            if !self.servers.contains(&other) {
+                self.servers.push_front(other);
+                self.untried += 1;
+            }
+        }
+        if reads.lags(server) {
+            self.servers.push_back(server);
+        }
     }
 
     async fn next_step(&mut self, run: &Run<'_>) {
@@ -131,6 +173,7 @@ impl FinalCalls {
                 run.driver.requests().settle(recovery_time.unwrap_or(REPLICATION_TIME)).await;
                 self.step = Step::Reads;
                 self.deadline = run.driver.now() + CATCH_UP_TIME;
+                self.lag_deadline = run.driver.now() + LAG_TIME;
             }
             Step::Reads => self.servers.clear(),
         }

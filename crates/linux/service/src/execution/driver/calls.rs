@@ -16,6 +16,7 @@
 
 use super::{Driver, Written, workload};
 use crate::execution::state::SharedRun;
+use crate::scenario::config::Rule;
 use crate::scenario::roles::{self, Assignment};
 use crate::workload::Failure;
 use explorer::Data;
@@ -114,6 +115,12 @@ impl CallsHandle<'_> {
             .options
             .servers
             .map_or_else(Vec::new, |group| roles::members(state.names.iter(), group))
+    }
+
+    /// Returns whether the commands that replace a client are sampled on every server. Older cases
+    /// have one sample, and the times of their faults depend on that.
+    pub fn samples_every_server(self) -> bool {
+        self.shared.state().settings().follows(Rule::SamplesEveryServer)
     }
 
     /// Returns the role and the server of the line of the plan with this number, if the test names

@@ -11,6 +11,7 @@
 use super::Driver;
 use crate::evidence::Fact;
 use crate::execution::state::SharedRun;
+use crate::scenario::starts::WRONG_CLOCKS;
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{AnyKind, ServiceKind, nanos};
@@ -91,6 +92,12 @@ impl FaultsHandle<'_> {
         // The kernel records some faults itself, so read its pending records first.
         state.catch_up();
         !state.service.injected.is_empty()
+    }
+
+    /// Returns whether no fault has taken effect yet, apart from wrong clocks. One that has ended
+    /// still counts, because nothing says when its system is well again.
+    pub fn is_calm(self) -> bool {
+        !self.shared.state().has_had_fault_besides(WRONG_CLOCKS)
     }
 
     /// Returns whether a fault has begun since this time.

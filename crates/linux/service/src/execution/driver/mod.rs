@@ -46,6 +46,7 @@ mod story;
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
+pub use crate::evidence::uncounted::UncountedOutput;
 pub use crate::execution::images::{Image, find_image, load_image};
 pub use crate::execution::secrets::{mask_credentials, masked};
 pub use crate::kinds::LATENCY;

@@ -13,6 +13,7 @@ use explorer::engine::Meaning;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
+use world::Faults;
 
 /// A longer hold is a *stall*. The sweep uses one in place of a pause, to make timeouts and leases
 /// expire, and only if the test allows pauses. So a stall is a fault.
@@ -25,10 +26,15 @@ pub(in crate::execution) fn is_stall(anchor: &Anchor) -> bool {
 impl State {
     /// Returns whether a fault has taken effect.
     pub(in crate::execution) fn has_had_fault(&mut self) -> bool {
+        self.has_had_fault_besides(Faults::NONE)
+    }
+
+    /// Returns whether a fault of another kind than these has taken effect.
+    pub(in crate::execution) fn has_had_fault_besides(&mut self, kinds: Faults) -> bool {
         // The kernel records some faults itself, so read its pending records first.
         self.catch_up();
 
-        !self.service.injected.is_empty()
+        !self.service.injected.without(kinds).is_empty()
             || !self.driven.packet_fault_at.is_empty()
             || self.collector.facts.contains(&Fact::IoError)
             || self.has_stalled()

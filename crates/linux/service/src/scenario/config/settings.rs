@@ -51,6 +51,9 @@ pub(crate) struct Settings {
 /// A change in how cases run. Those that were saved before it keep the old behavior.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Rule {
+    /// A cluster's commands are sampled on every server, and an update with a new look is read
+    /// back. Before, there was one sample.
+    SamplesEveryServer,
     /// A sleep gets its timer slack once. Before, consecutive ones got it up to 16 times.
     SingleSlack,
     /// Every kind of descriptor can be locked. Before, a test could assume an error for that.
@@ -65,6 +68,8 @@ pub(crate) enum Rule {
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
+            Self::SamplesEveryServer => 5,
+
             Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,
         }
     }

@@ -1,0 +1,287 @@
+//! The facts that a case reports besides its verdict and its checks.
+
+use super::uncounted::UncountedOutput;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use world::parts::ServiceKind;
+
+/// Something that happened in a case.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Fact {
+    /// The case checked nothing, for this reason.
+    Unchecked(String),
+    /// The checker made this assumption.
+    Assumed(String),
+    /// This call is not simulated, and failed with this error.
+    Unsimulated(String, String),
+    /// The final command got its answers only when it was repeated, or after an extra wait.
+    SlowRecovery,
+    /// The case matched a serial run only after an extra wait.
+    SlowState,
+    /// The lines that show the serial runs and their masks.
+    Serial(String),
+    /// Further serial runs have shown that this path varies.
+    Masked(String),
+    /// The case is from the sweep, and its fault has or has not struck.
+    Swept(bool),
+    /// An operation with this function failed, and nothing shows whether that is a refusal.
+    UnclearFailure(String),
+    /// No result shows that the system has recovered, and no command could ask it.
+    UnaskedRecovery,
+    /// This machine's program kept failing and restarting after the heal.
+    KeepsExiting(String),
+    /// The checker skipped the results of this kind of operation.
+    Unjudged(String),
+    /// The clients wrote a history, but the test has no checker.
+    UnjudgedHistory,
+    /// Some case must satisfy this assertion.
+    Required(String),
+    /// Some request must match this part of a `duplicate`, which is also its mark.
+    Duplicated(String),
+    /// A fault other than a client's crash took effect.
+    Effect,
+    /// The case or the script has a fault of this kind.
+    Drawn(ServiceKind),
+    /// Such a fault took effect.
+    Hit(ServiceKind),
+    /// The report should say this.
+    Note(String),
+    /// A failure of this run may be due to this.
+    Suspect(String),
+    /// The report should give this warning.
+    Warning(String),
+    /// An operation ended under faults that must not make it fail.
+    Available,
+    /// The body injected a fault.
+    ScriptedFault,
+    /// `call_each` gave up on a machine.
+    Unanswered,
+    /// This `buggify` site fired.
+    Buggify(String),
+    /// A system call got an injected I/O error.
+    IoError,
+    /// This system call failed with `ENOSYS`.
+    Fallback(String),
+    /// A node wrote to its disk.
+    DiskWrite,
+    /// A node changed this path outside its disk.
+    StrayWrite(String),
+    /// One machine sent data to another.
+    Traffic,
+    /// A machine refused a connection, as this text says, because it listens on another address.
+    Unreachable(String),
+    /// A program ran.
+    Program,
+    /// A closure ran as a node.
+    Closure,
+    /// The case's failure is a known one, and may hide others.
+    Ignored,
+    /// The case has no verdict.
+    Undecided,
+    /// A request has left a canceled row.
+    Canceled,
+    /// After a fault, a reply had JSON keys or a `Location` that no serial run gives, and counted
+    /// as an unknown outcome.
+    UnfamiliarReply {
+        /// The name of its request.
+        request: String,
+        /// The reply, on one line.
+        example: String,
+        /// Distinguishes the replies of one case, so that each is counted.
+        ordinal: usize,
+    },
+    /// A request had an unknown outcome in a case without faults.
+    FailedRequest {
+        /// Its name.
+        request: String,
+        /// The lines that show its reply and its server's log.
+        quote: String,
+    },
+    /// The state was read once more, minutes after the heal.
+    LateReading,
+    /// A thread of a solo test was preempted.
+    Preempted,
+    /// It was preempted for long, because of the fault `pause`.
+    LongPreemption,
+    /// A thread was preempted between two instructions.
+    Stepped,
+    /// The case is in the scene of this write of a journey.
+    Scene(String),
+    /// The case has sent one of a journey's writes.
+    Sent {
+        /// Its name.
+        write: String,
+        /// How the case has ended. The ledger fills this in.
+        result: CaseResult,
+    },
+    /// Only successful replies have differed from the serial runs, and the test accepts that.
+    RepliesDiffer {
+        /// The case's requests, as a signature would have them.
+        requests: String,
+        /// The lines that show the difference.
+        quote: String,
+    },
+    /// The case has had a failover, and its longest took this many milliseconds.
+    Failover(u64),
+    /// A cluster's command has given an output that did not count as a success.
+    Uncounted(UncountedOutput),
+    /// Such a command has run so often before the first fault.
+    CalmRuns {
+        /// Its key in the file.
+        command: String,
+        /// The number of its runs.
+        runs: u32,
+    },
+    /// The machines of this group have sent each other data.
+    Replicates(String),
+    /// A machine has stayed down after damage to its disk, which `may_lose` allows.
+    Lost {
+        /// The name of its group.
+        group: String,
+        /// How it has failed.
+        quote: String,
+    },
+    /// A setting had this value.
+    Varied {
+        /// The setting's name.
+        name: String,
+        /// The value's text.
+        value: String,
+    },
+    /// A machine has made a claim for an invariant.
+    Invariant {
+        /// The invariant's name.
+        name: String,
+        /// Whether it has met an earlier claim that could have differed.
+        is_compared: bool,
+    },
+    /// The case's failure matches an entry of `ignore` or `--except`.
+    Matched {
+        /// The entry's position among all.
+        entry: usize,
+        /// Whether that has left the case unchecked.
+        hides_checks: bool,
+    },
+}
+
+/// How a case has ended, worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum CaseResult {
+    /// It has failed.
+    Violated,
+    /// It has no verdict, or has checked nothing.
+    Unknown,
+    /// It has a known failure.
+    Ignored,
+    /// It has a [`Fact::RepliesDiffer`].
+    Warning,
+    /// It has passed.
+    Holds,
+}
+
+impl Fact {
+    /// Returns whether two facts count as one: they differ at most in their examples, or in the
+    /// counts and line numbers that end a checker's notes.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        let subject =
+            |text| str::split(text, ' ').take_while(|word| !word.starts_with(char::is_numeric));
+        match (self, other) {
+            (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
+                subject(a).eq(subject(b))
+            }
+            (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. }) => {
+                a == b
+            }
+            (Self::Uncounted(a), Self::Uncounted(b)) => a.is_like(b),
+            (Self::Lost { group: a, .. }, Self::Lost { group: b, .. }) => a == b,
+            (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
+                a == b
+            }
+            (
+                Self::UnfamiliarReply { request, ordinal, .. },
+                Self::UnfamiliarReply { request: other_request, ordinal: other_ordinal, .. },
+            ) => request == other_request && ordinal == other_ordinal,
+            _ => false,
+        }
+    }
+
+    /// Describes the assumption, if it is one.
+    pub(crate) fn assumption(&self) -> Option<String> {
+        match self {
+            Self::Assumed(text) => Some(text.clone()),
+            Self::Unsimulated(call, error) => {
+                Some(format!("{call} is not simulated, and fails with {error}"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns its text, if it has one.
+    pub fn text_mut(&mut self) -> Option<&mut String> {
+        use Fact::*;
+        match self {
+            Unchecked(text)
+            | Assumed(text)
+            | Unsimulated(text, _)
+            | Unjudged(text)
+            | Required(text)
+            | Buggify(text)
+            | Fallback(text)
+            | StrayWrite(text)
+            | Unreachable(text)
+            | KeepsExiting(text)
+            | UnclearFailure(text)
+            | Duplicated(text)
+            | Note(text)
+            | Serial(text)
+            | Masked(text)
+            | UnfamiliarReply { example: text, .. }
+            | FailedRequest { quote: text, .. }
+            | RepliesDiffer { quote: text, .. }
+            | Lost { quote: text, .. }
+            | Invariant { name: text, .. }
+            | Uncounted(UncountedOutput { example: text, .. })
+            | Suspect(text)
+            | Warning(text) => Some(text),
+            SlowRecovery
+            | UnjudgedHistory
+            | Effect
+            | ScriptedFault
+            | Unanswered
+            | IoError
+            | DiskWrite
+            | Traffic
+            | Program
+            | Closure
+            | Ignored
+            | Undecided
+            | Drawn(_)
+            | Hit(_)
+            | Available
+            | UnaskedRecovery
+            | Canceled
+            | SlowState
+            | LateReading
+            | Preempted
+            | LongPreemption
+            | Stepped
+            | Scene(_)
+            | Sent { .. }
+            | Matched { .. }
+            | Varied { .. }
+            | Failover(_)
+            | CalmRuns { .. }
+            | Replicates(_)
+            | Swept(_) => None,
+        }
+    }
+}
+
+/// Returns the lines to add to the message of a run that has failed with these facts.
+pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
+    let line = |fact: &Fact| match fact {
+        Fact::Suspect(text) => format!("\n  note     {text}"),
+        _ => String::new(),
+    };
+    facts.iter().map(line).collect()
+}

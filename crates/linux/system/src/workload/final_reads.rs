@@ -1,0 +1,124 @@
+//! Judges each server's final read of a set.
+//!
+//! A checker of sets judges only the last read of a history, so one server that lacks a number
+//! would pass unless it came last. Here each read is judged while it is the last. If a server's
+//! reads stay incomplete, the history ends with the latest of them.
+
+use super::Run;
+use crate::history::History;
+use explorer::Verdict;
+use node::NodeId;
+use serde_json::Value;
+use serial_oracle::json;
+use std::collections::BTreeMap;
+
+/// The most lost numbers for which a message names the servers.
+const MAX_NUMBERS: usize = 3;
+
+/// The latest final read that each server has answered.
+#[derive(Default)]
+pub(super) struct FinalReads(BTreeMap<NodeId, FinalRead>);
+
+struct FinalRead {
+    /// The index of its completion in the history.
+    entry: usize,
+    elements: Vec<Value>,
+    /// Whether it lacks a number that was acknowledged or read before.
+    is_incomplete: bool,
+    /// Whether a later read from this server has failed. It may have caught up since.
+    is_outdated: bool,
+}
+
+impl FinalReads {
+    /// Records a server's read, which has just succeeded. Returns the other servers that must be
+    /// read again, because this one has shown a number that nobody knew of when they answered.
+    pub(super) fn add(&mut self, run: &Run<'_>, server: NodeId) -> Vec<NodeId> {
+        let Some(check) = run.workload.check.as_ref().filter(|check| check.judges_last_read())
+        else {
+            return Vec::new();
+        };
+        let history = run.history.borrow();
+        let entry = history.entries.len() - 1;
+        let elements = history.entries[entry].fields["value"].as_array().cloned();
+        let elements = elements.unwrap_or_default();
+
+        let is_longest = self.0.values().all(|other| other.elements.len() < elements.len());
+        let behind =
+            self.0.keys().filter(|other| is_longest && **other != server).copied().collect();
+
+        let judged = check.judge(&history.text(run.driver));
+        let is_incomplete = judged.is_ok_and(|judged| is_loss(&judged.verdict));
+        self.0.insert(server, FinalRead { entry, elements, is_incomplete, is_outdated: false });
+        behind
+    }
+
+    /// Records that a server's read has failed.
+    pub(super) fn add_failure(&mut self, server: NodeId) {
+        self.0.entry(server).and_modify(|read| read.is_outdated = true);
+    }
+
+    /// Returns whether a server's latest answer has lacked a number.
+    pub(super) fn lags(&self, server: NodeId) -> bool {
+        self.0.get(&server).is_some_and(|read| read.is_incomplete)
+    }
+
+    /// Returns the latest read of a server that has not caught up.
+    fn last_incomplete(&self) -> Option<&FinalRead> {
+        let incomplete = self.0.values().filter(|read| read.is_incomplete && !read.is_outdated);
+        incomplete.max_by_key(|read| read.entry)
+    }
+
+    /// Removes the reads that would hide an incomplete one from the checker.
+    pub(super) fn end_history(&self, history: &mut History) {
+        if let Some(read) = self.last_incomplete() {
+            history.entries.truncate(read.entry + 1);
+        }
+    }
+
+    /// Adds to the message of a loss which servers have the numbers.
+    pub(super) fn explain(&self, run: &Run<'_>, verdict: &mut Verdict) {
+        let Some(read) = self.last_incomplete().filter(|_| is_loss(verdict)) else { return };
+        let Verdict::Violated(anomaly) = verdict else { return };
+
+        let lost = lacking(&run.history.borrow(), read);
+        for number in lost.iter().take(MAX_NUMBERS) {
+            let names = |has_it: bool| {
+                let reads =
+                    self.0.iter().filter(|(_, read)| read.elements.contains(number) == has_it);
+                Vec::from_iter(reads.map(|(server, _)| run.driver.name(*server))).join(", ")
+            };
+            let shown = explorer::output::one_line(&json::show(number));
+            anomaly.message += &match names(true) {
+                holders if holders.is_empty() => {
+                    format!("\n  {shown} is on no server that has answered: {}", names(false))
+                }
+                holders => format!("\n  {shown} is on {holders}, but not on {}", names(false)),
+            };
+        }
+        anomaly.message += "\n  The read was repeated for a minute. If a replica may lag for \
+            longer, set `recovery_time` in [workload]";
+    }
+}
+
+fn is_loss(verdict: &Verdict) -> bool {
+    verdict.anomaly().is_some_and(|anomaly| anomaly.class == "lost")
+}
+
+/// Returns the numbers that were acknowledged or read, and that a read lacks.
+fn lacking(history: &History, read: &FinalRead) -> Vec<Value> {
+    let key = &history.entries[read.entry].fields["key"];
+    let successes = history.entries.iter().map(|entry| &entry.fields);
+
+    let mut lacking = Vec::new();
+    for fields in successes.filter(|fields| fields["type"] == "ok" && fields["key"] == *key) {
+        let value = &fields["value"];
+        for number in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+            if !number.is_null() && !read.elements.contains(number) && !lacking.contains(number) {
+                lacking.push(number.clone());
+            }
+        }
+    }
+    // The checker names the lowest.
+    lacking.sort_by_key(Value::as_i64);
+    lacking
+}

@@ -1,0 +1,346 @@
+//! Learns what success, a refusal and a missing key look like, from commands that run before the
+//! faults. Those are the *samples*, and no rule knows any wording but theirs.
+//!
+//! 1. Every server is read while the key is still missing.
+//! 2. One update is repeated until the cluster accepts it.
+//! 3. Every server gets two more, because a follower may word its success differently, and a later
+//!    update may differ from the first. An update is a success if a read shows it, and otherwise a
+//!    refusal.
+//! 4. Every server that has not shown a value yet is read again.
+
+use super::Run;
+use super::client::Client;
+use super::commands::{Attempt, Ended};
+use super::looks::{Look, Patterns};
+use super::plan::{Line, REPLICATION_TIME};
+use super::uncounted::{Cause, Uncounted};
+use node::NodeId;
+use serde_json::Value;
+use service::driver::{Assignment, CallRole};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The number of the first sample's line. A case's calls have lower ones.
+const FIRST_NUMBER: u32 = 99_999;
+/// How long a cluster that is ready may still refuse every update.
+const ELECTION_TIME: Duration = Duration::from_secs(30);
+/// The step by which the pauses between those attempts grow.
+const PAUSE_STEP: Duration = Duration::from_millis(200);
+/// The pauses before the reads that wait for a server to show something, in seconds. An answer must
+/// last for all of them to mean a missing key, and not an election or a replica's lag.
+const READ_PAUSES: [u64; 5] = [0, 1, 2, 3, 4];
+const UPDATES_PER_SERVER: usize = 2;
+
+/// What the samples of one command have shown.
+#[derive(Default)]
+struct Known {
+    successes: Patterns,
+    /// The outputs of commands that have not worked, although nothing else says so.
+    refusals: Patterns,
+    /// Whether a success has read nothing that was recorded, as over UDP.
+    may_lack_reply: bool,
+    /// The methods of the gRPC calls that a success has left unanswered.
+    open_streams: BTreeSet<String>,
+}
+
+impl Known {
+    fn add_success(&mut self, ended: &Ended, look: Look) {
+        self.successes.add(look);
+        self.may_lack_reply |= !ended.replies.has_any;
+        self.open_streams.extend(ended.replies.open_streams.iter().cloned());
+    }
+
+    /// Checks that a command has had all the replies that a success has.
+    fn check_replies(&self, ended: &Ended) -> Result<(), Uncounted> {
+        if !ended.replies.has_any && !self.may_lack_reply {
+            return Err(Uncounted::failed(format!("gets no reply, and {}", ended.printed())));
+        }
+        if !ended.replies.open_streams.is_subset(&self.open_streams) {
+            return Err(Uncounted::failed("gets no complete reply"));
+        }
+        Ok(())
+    }
+
+    /// Describes an output that is no success. `flaw` says why not.
+    fn uncounted(&self, ended: &Ended, flaw: &str) -> Uncounted {
+        let look = ended.look();
+        // A refusal may name the leader, so its numbers count only if they alone set it apart.
+        let is_refusal = self.refusals.matches(&look)
+            || self.refusals.has_words(&look) && !self.successes.has_words(&look);
+
+        let cause = if is_refusal { Cause::Refused } else { Cause::Unfamiliar };
+        Uncounted { text: format!("{}, {flaw}", ended.printed()), cause }
+    }
+}
+
+/// What the samples have shown.
+#[derive(Default)]
+pub(super) struct Samples {
+    update: Known,
+    /// The successes of a read are what it has printed besides its numbers.
+    read: Known,
+    /// The reads of a missing key, if they did not just print nothing.
+    missing: Patterns,
+    /// Whether there is only one update, as in older cases. It cannot show which numbers vary.
+    is_single: bool,
+}
+
+impl Samples {
+    /// Judges an update that has ended well by its look.
+    pub(super) fn judge_update(&self, ended: &Ended) -> Result<(), Uncounted> {
+        self.update.check_replies(ended)?;
+
+        let look = ended.look();
+        let successes = &self.update.successes;
+        if successes.matches(&look) || self.is_single && successes.has_words(&look) {
+            return Ok(());
+        }
+        Err(self.update.uncounted(ended, "unlike a success"))
+    }
+
+    /// Judges a read that has ended well by its look.
+    pub(super) fn judge_read(&self, ended: &Ended, has_result: bool) -> Result<(), Uncounted> {
+        self.read.check_replies(ended)?;
+
+        if !has_result {
+            return Err(self.read.uncounted(ended, "which is no number"));
+        }
+        if !self.read.successes.has_words(&ended.remarks()) {
+            return Err(self.read.uncounted(ended, "unlike a success"));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a read has gone as those before the first update did.
+    pub(super) fn shows_missing_key(&self, ended: &Ended) -> bool {
+        self.read.check_replies(ended).is_ok()
+            && ended.look_if_missing().is_some_and(|look| self.missing.matches(&look))
+    }
+}
+
+/// Takes the samples.
+pub(super) struct Sampler<'a, 'b> {
+    run: &'a Run<'a>,
+    /// Records the updates in the history.
+    client: &'b mut Client<'a>,
+    servers: Vec<NodeId>,
+    samples: Samples,
+    /// The number of the next update's line.
+    number: u32,
+    /// The servers whose read has shown a value.
+    showing: BTreeSet<NodeId>,
+}
+
+impl<'a, 'b> Sampler<'a, 'b> {
+    pub(super) fn new(run: &'a Run<'a>, client: &'b mut Client<'a>) -> Self {
+        let calls = run.driver.calls();
+        Self {
+            run,
+            client,
+            servers: calls.servers(),
+            samples: Samples { is_single: !calls.samples_every_server(), ..Samples::default() },
+            number: FIRST_NUMBER,
+            showing: BTreeSet::new(),
+        }
+    }
+
+    /// Takes all samples. An error says what the latest update has done instead of working.
+    pub(super) async fn take(mut self) -> Result<Samples, String> {
+        if self.samples.is_single {
+            self.first_update().await?;
+            return Ok(self.samples);
+        }
+
+        let mut before = self.read_missing_key().await;
+        self.first_update().await?;
+        // If every server has refused an update, the reads may have met the same outage.
+        if self.number - FIRST_NUMBER > self.servers.len() as u32 {
+            before.clear();
+        }
+
+        for server in self.servers.clone() {
+            for _ in 0..UPDATES_PER_SERVER {
+                if self.update(server).await.is_err() {
+                    break;
+                }
+            }
+        }
+        self.read_again(before).await;
+        Ok(self.samples)
+    }
+
+    /// Returns each server's last two reads before any update, unless a missing key just prints
+    /// nothing.
+    async fn read_missing_key(&self) -> BTreeMap<NodeId, Vec<Look>> {
+        let mut looks = BTreeMap::<_, Vec<_>>::new();
+
+        for (round, pause) in READ_PAUSES.into_iter().enumerate() {
+            sleep(Duration::from_secs(pause)).await;
+            let mut is_plain = false;
+            let mut is_not_found = false;
+
+            for &server in &self.servers {
+                let read = Attempt::read_from(self.run, server);
+                let Ok(ended) = read.execute(None).await else { continue };
+                let problem = ended.replies.problem.as_ref();
+                is_not_found |= problem.is_some_and(|problem| problem.not_found.is_some());
+                is_plain |= read.check_read(&ended).is_ok()
+                    && ended.replies.has_any
+                    && ended.remarks().words.is_empty();
+
+                if round + 2 >= READ_PAUSES.len() {
+                    looks.entry(server).or_default().extend(ended.look_if_missing());
+                }
+            }
+
+            if is_plain && !is_not_found {
+                return BTreeMap::new();
+            }
+        }
+        looks
+    }
+
+    /// Repeats an update until it works. The cluster may still be electing a leader, or only that
+    /// may accept updates.
+    async fn first_update(&mut self) -> Result<(), String> {
+        let driver = self.run.driver;
+        let deadline = driver.now() + ELECTION_TIME;
+
+        loop {
+            let failures = self.number - FIRST_NUMBER;
+            let server = self.servers[self.number as usize % self.servers.len()];
+            match self.update(server).await {
+                Ok(()) => return Ok(()),
+                Err(why) if driver.now() >= deadline => {
+                    return Err(format!("on {}, {why}", driver.name(server)));
+                }
+                Err(_) => sleep(PAUSE_STEP * failures.min(10)).await,
+            }
+        }
+    }
+
+    /// Makes an update, and reads it back. An error says what has happened instead.
+    async fn update(&mut self, server: NodeId) -> Result<(), String> {
+        let assignment = Some(Assignment { role: CallRole::Update, server });
+        let update = Attempt::new(self.run, Line { number: self.number, assignment });
+        self.number += 1;
+
+        // To the checker, all these commands are one update, which has worked if it is read back.
+        self.client.begin(&update, server).await;
+        let result = self.learn_from(&update, server).await;
+        let recorded = result.as_ref().map_err(|why| format!("is not confirmed: {why}"));
+        self.client.end(recorded.map(|()| update.value())).await;
+        result
+    }
+
+    async fn learn_from(&mut self, update: &Attempt<'_>, server: NodeId) -> Result<(), String> {
+        let key = update.key();
+        let failed = |why: Uncounted| format!("`{key}` {}", why.text);
+        let ended = update.execute(None).await.map_err(failed)?;
+        update.check_update(&ended).map_err(failed)?;
+
+        let Err(instead) = self.read_back(update, server).await else {
+            self.samples.update.add_success(&ended, ended.look());
+            return Ok(());
+        };
+        self.samples.update.refusals.add(ended.look());
+        Err(format!(
+            "`read` {instead} after `{key}` of {}, which {}",
+            update.value(),
+            ended.printed()
+        ))
+    }
+
+    /// Looks for a server that shows an update. An error says what its own server does instead.
+    async fn read_back(&mut self, update: &Attempt<'_>, server: NodeId) -> Result<(), String> {
+        let is_single = self.samples.is_single;
+        // The server that has taken the update may refuse reads, or get it only from its leader.
+        let others = self.servers.iter().filter(|other| **other != server && !is_single);
+        let readers = Vec::from_iter([server].into_iter().chain(others.copied()));
+        let recovery_time = self.run.workload.recovery_time.filter(|_| !is_single);
+        let lag = recovery_time.map_or(REPLICATION_TIME, |time| time.0.max(REPLICATION_TIME));
+
+        let mut instead = String::new();
+        for pause in [Duration::ZERO, lag] {
+            sleep(pause).await;
+            for &reader in &readers {
+                let outcome = match self.read(reader).await {
+                    Ok(result) if update.is_shown_by(&result) => return Ok(()),
+                    Ok(result) => format!("shows {result}"),
+                    Err(FailedRead { why, .. }) if is_single => return Err(why),
+                    Err(FailedRead { why, .. }) => why,
+                };
+                if reader == server {
+                    instead = outcome;
+                }
+            }
+        }
+        Err(instead)
+    }
+
+    /// Reads from a server, and learns from that if it shows a value.
+    async fn read(&mut self, server: NodeId) -> Result<Value, FailedRead> {
+        let read = Attempt::read_from(self.run, server);
+        let ended = read.execute(None).await;
+        let ended = ended.map_err(|why| FailedRead { why: why.text, ended: None })?;
+
+        match read.check_read(&ended) {
+            Ok(result) if has_value(&result) => {
+                self.samples.read.add_success(&ended, ended.remarks());
+                self.showing.insert(server);
+                Ok(result)
+            }
+            Ok(result) if ended.remarks().words.is_empty() || self.samples.is_single => Ok(result),
+            Ok(_) => Err(FailedRead { why: ended.printed(), ended: Some(Box::new(ended)) }),
+            Err(why) => Err(FailedRead { why: why.text, ended: Some(Box::new(ended)) }),
+        }
+    }
+
+    /// Reads from the servers that have shown no value yet. `before` are the reads of the missing
+    /// key. Such an answer means just that only if no server still gives it.
+    async fn read_again(&mut self, before: BTreeMap<NodeId, Vec<Look>>) {
+        let mut lasting = Vec::new();
+
+        for server in self.servers.clone() {
+            let mut refusal = None;
+            for pause in READ_PAUSES {
+                if self.showing.contains(&server) {
+                    break;
+                }
+                sleep(Duration::from_secs(pause)).await;
+                refusal = self.read(server).await.err().and_then(|failed| failed.ended);
+
+                // A replica that lags still lacks the key.
+                let look = refusal.as_ref().and_then(|ended| ended.look_if_missing());
+                let mut earlier = before.get(&server).into_iter().flatten();
+                if !look.is_some_and(|look| earlier.any(|earlier| earlier.words == look.words)) {
+                    break;
+                }
+            }
+
+            if let Some(ended) = refusal {
+                self.samples.read.refusals.add(ended.look());
+                lasting.extend(ended.look_if_missing());
+            }
+        }
+
+        for (_, looks) in before.into_iter().filter(|(server, _)| self.showing.contains(server)) {
+            looks.into_iter().for_each(|look| self.samples.missing.add(look));
+        }
+        lasting.iter().for_each(|look| self.samples.missing.remove(look));
+    }
+}
+
+/// A sample of a read that has no result.
+struct FailedRead {
+    /// What it has done instead.
+    why: String,
+    /// Its output, unless it was killed.
+    ended: Option<Box<Ended>>,
+}
+
+/// Returns whether the result of a read has a number.
+fn has_value(result: &Value) -> bool {
+    result.is_number() || result.as_array().is_some_and(|elements| !elements.is_empty())
+}

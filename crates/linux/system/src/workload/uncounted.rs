@@ -1,0 +1,94 @@
+//! Keeps count of the commands whose outcome is unknown, so that a report can quote them.
+//!
+//! Faults make many operations fail, and followers refuse others. But if a success or a lost key is
+//! among those outputs, the test checks less than it seems to. Only the user can tell.
+
+use super::Run;
+use service::driver::{Fact, UncountedOutput};
+use std::collections::BTreeMap;
+
+/// A command that does not count as a success.
+pub(super) struct Uncounted {
+    /// Completes a sentence about the command, as in "prints `busy`, unlike a success".
+    pub(super) text: String,
+    pub(super) cause: Cause,
+}
+
+/// The reason why a command does not count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// Its exit status, a reply, a timeout or the key `success` shows a failure.
+    Failed,
+    /// It has ended well, but looks like a sample that did not work.
+    Refused,
+    /// It has ended well, and looks like no sample.
+    Unfamiliar,
+}
+
+impl Uncounted {
+    pub(super) fn failed(text: impl Into<String>) -> Self {
+        Self { text: text.into(), cause: Cause::Failed }
+    }
+}
+
+/// The results of a run's commands.
+#[derive(Default)]
+pub(super) struct Tally {
+    /// The outputs that were not counted, by their `group`.
+    outputs: BTreeMap<u32, UncountedOutput>,
+    /// How often each command has run while no fault was active.
+    calm_runs: BTreeMap<&'static str, u32>,
+}
+
+impl Run<'_> {
+    /// Records the end of a command. `value` is its `$TRIBUNAL_VALUE`.
+    pub(super) fn note_result(&self, command: &'static str, value: u32, why: Option<&Uncounted>) {
+        let is_calm = self.driver.faults().is_calm();
+        let tally = &mut *self.tally.borrow_mut();
+        *tally.calm_runs.entry(command).or_default() += u32::from(is_calm);
+
+        let Some(Uncounted { text, cause }) = why else { return };
+        let group = group_of(command, value, text);
+        let output = tally.outputs.entry(group).or_insert_with(|| UncountedOutput {
+            command: command.to_owned(),
+            group,
+            example: text.clone(),
+            has_ended_well: *cause != Cause::Failed,
+            times: 0,
+            unexplained: 0,
+        });
+        output.times += 1;
+        output.unexplained += u32::from(is_calm && *cause == Cause::Unfamiliar);
+    }
+
+    /// Adds the results so far to the case's evidence.
+    pub(super) fn report_uncounted(&self) {
+        let Tally { outputs, calm_runs } = self.tally.take();
+        let evidence = self.driver.evidence();
+
+        outputs.into_values().for_each(|output| evidence.add_fact(Fact::Uncounted(output)));
+        for (command, runs) in calm_runs {
+            evidence.add_fact(Fact::CalmRuns { command: command.to_owned(), runs });
+        }
+    }
+}
+
+/// Hashes an output without what varies by itself: the command's value, and the words with digits.
+/// Three digits stay, because they may be a status like 503.
+fn group_of(command: &str, value: u32, text: &str) -> u32 {
+    let value = value.to_string();
+    let is_status = |word: &str| word.len() == 3 && word != value;
+
+    let words = text.split(|letter: char| !letter.is_alphanumeric());
+    let words = words.filter(|word| is_status(word) || !word.contains(char::is_numeric));
+    let bytes = words.chain([command]).flat_map(str::bytes);
+    bytes.fold(0, |hash, byte| node::mix(hash, byte.into())) as u32
+}
+
+#[test]
+fn outputs_are_grouped_by_their_words_and_statuses() {
+    let group = |value, text| group_of("add", value, text);
+    assert_eq!(group(7, "503 no room for 7"), group(123, "503 no room for 123"));
+    assert_ne!(group(7, "503 no room for 7"), group(7, "507 no room for 7"));
+    assert_ne!(group(7, "503 no room for 7"), group(7, "503 no leader"));
+}
