@@ -15,8 +15,6 @@ FIRST_SAMPLE = 100_000
 
 lock = Lock()
 first_seen: dict[str, float] = {}
-term = int(load("term") or 0) + 1
-save("term", str(term))
 
 
 def apply(verb: str, value: str) -> str:
@@ -60,7 +58,7 @@ def update(verb: str, value: str) -> str:
 
     replies = {
         "has codes": "code 0",
-        "has terms": f"term {term}",
+        "has terms": f"term {1 if int(value) >= FIRST_SAMPLE else 2}",
         "says created": result,
         "says forwarded": "stored" if INDEX == 1 else "forwarded",
     }
@@ -73,6 +71,6 @@ def answer(verb: str, value: str = "") -> str:
     return read() if verb == "read" else update(verb, value)
 
 
-if BUG == "forgets" and term > 1:
+if BUG == "forgets":
     save("numbers", "")
 serve(answer)

@@ -126,16 +126,24 @@ impl Campaign<'_> {
     /// Returns report lines that quote the most common outputs that were not counted.
     pub(crate) fn uncounted_lines(&self) -> Vec<String> {
         let totals = self.uncounted();
-        let mut lines = Vec::new();
 
         // Timeouts and errors far outnumber the outputs that may be successes.
+        let mut quoted = Vec::new();
         for has_ended_well in [true, false] {
             let outputs =
                 totals.iter().filter(|total| total.output.has_ended_well == has_ended_well);
-            for total in outputs.take(MAX_QUOTES) {
-                let times = plural(total.times as usize, "time");
-                lines.push(format!("  not counted   {times}: {}", total.quote()));
-            }
+            quoted.extend(outputs.take(MAX_QUOTES));
+        }
+        quoted.sort_by_key(|total| Reverse(total.times));
+
+        let mut lines = Vec::new();
+        for total in &quoted {
+            let times = plural(total.times as usize, "time");
+            lines.push(format!("  not counted   {times}: {}", total.quote()));
+        }
+        if quoted.len() < totals.len() {
+            let others = plural(totals.len() - quoted.len(), "other output");
+            lines.push(format!("  not counted   {others}, which --json lists"));
         }
 
         let may_be_success =

@@ -22,7 +22,10 @@ impl TryFrom<toml::Value> for Success {
 
         // Every output contains the empty text.
         if texts.is_empty() || texts.iter().any(|text| text.trim().is_empty()) {
-            return Err("expected a text that only a successful update prints, or a list of them");
+            return Err(
+                "expected a text that only a successful update prints, or a list of them. \
+                None may be empty",
+            );
         }
         Ok(Self(texts))
     }

@@ -1,6 +1,6 @@
 //! Follows one client program, and records its operations.
 
-use super::commands::Attempt;
+use super::commands::{Attempt, Success};
 use super::turns::Turns;
 use super::{HISTORY, Run};
 use crate::history::Entry;
@@ -150,7 +150,7 @@ impl<'a> Client<'a> {
     }
 
     /// Records the end of the latest operation.
-    pub(super) async fn end(&mut self, result: Result<Value, String>) {
+    pub(super) async fn end(&mut self, result: Result<Success, String>) {
         self.read(&Attempt::completion(result)).await;
     }
 
@@ -281,6 +281,12 @@ impl<'a> Client<'a> {
         }
         self.run.note_response(self.role, &open.fields, open.start, fields);
         let result = match kind {
+            "ok" if fields["read_back"] == true && self.run.workload.update().is_some() => {
+                Ok(format!(
+                    "{}: its output was unlike a success, but a read shows it",
+                    fields["value"]
+                ))
+            }
             "ok" => Ok(fields
                 .get("value")
                 .map_or_else(|| describe(fields, &[], json::show), json::show)),

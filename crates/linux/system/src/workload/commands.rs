@@ -84,6 +84,14 @@ impl Ended {
     }
 }
 
+/// An operation that has certainly worked.
+pub(super) struct Success {
+    /// What it has written or read.
+    pub(super) value: Value,
+    /// Whether only a later read shows that. Its own output may even have been an error.
+    pub(super) is_read_back: bool,
+}
+
 /// One run of `write`, `add` or `read`.
 pub(super) struct Attempt<'a> {
     run: &'a Run<'a>,
@@ -127,9 +135,12 @@ impl<'a> Attempt<'a> {
     }
 
     /// Returns the history's line for its end.
-    pub(super) fn completion(result: Result<Value, String>) -> String {
+    pub(super) fn completion(result: Result<Success, String>) -> String {
         match result {
-            Ok(value) => json!({ "type": "ok", "value": value }).to_string(),
+            Ok(Success { value, is_read_back: true }) => {
+                json!({ "type": "ok", "value": value, "read_back": true }).to_string()
+            }
+            Ok(Success { value, .. }) => json!({ "type": "ok", "value": value }).to_string(),
             Err(why) => json!({ "type": "info", "error": why }).to_string(),
         }
     }
@@ -141,31 +152,32 @@ impl<'a> Attempt<'a> {
     }
 
     /// Runs the command, and returns its value if it has certainly worked.
-    pub(super) async fn perform(&self, client: Option<u16>) -> Result<Value, String> {
+    pub(super) async fn perform(&self, client: Option<u16>) -> Result<Success, String> {
         let result = match self.is_update() {
-            true => self.update(client).await.map(|()| self.value()),
-            false => self.read(client).await,
+            true => self.update(client).await,
+            false => self.read(client).await.map(|value| Success { value, is_read_back: false }),
         };
 
         self.run.note_result(self.key(), self.value, result.as_ref().err());
         result.map_err(|uncounted| uncounted.text)
     }
 
-    async fn update(&self, client: Option<u16>) -> Result<(), Uncounted> {
+    async fn update(&self, client: Option<u16>) -> Result<Success, Uncounted> {
+        let success = |is_read_back| Ok(Success { value: self.value(), is_read_back });
         let ended = self.execute(client).await?;
         self.check_update(&ended)?;
         if self.run.workload.success.is_some() {
-            return Ok(());
+            return success(false);
         }
 
-        let Err(uncounted) = self.run.samples().judge_update(&ended) else { return Ok(()) };
+        let Err(uncounted) = self.run.samples().judge_update(&ended) else { return success(false) };
 
         // A success may look new, as with the next term after an election. An update whose value
         // is read back has taken effect, whatever it has printed.
         if uncounted.cause == Cause::Unfamiliar && self.run.driver.calls().samples_every_server() {
             let result = Self::read_from(self.run, self.assignment.server).read(client).await;
             if result.is_ok_and(|result| self.is_shown_by(&result)) {
-                return Ok(());
+                return success(true);
             }
         }
         Err(uncounted)
@@ -179,9 +191,7 @@ impl<'a> Attempt<'a> {
         }
 
         ended.check()?;
-        let result = self.parse(&ended);
-        samples.judge_read(&ended, result.is_some())?;
-        Ok(result.expect("a read without a result does not count"))
+        samples.judge_read(&ended, self.parse(&ended))
     }
 
     /// Judges an update by all but the samples.

@@ -7,13 +7,11 @@
 use super::Run;
 use crate::history::History;
 use explorer::Verdict;
+use explorer::output::one_line;
 use node::NodeId;
 use serde_json::Value;
 use serial_oracle::json;
 use std::collections::BTreeMap;
-
-/// The most lost numbers for which a message names the servers.
-const MAX_NUMBERS: usize = 3;
 
 /// The latest final read that each server has answered.
 #[derive(Default)]
@@ -75,25 +73,28 @@ impl FinalReads {
         }
     }
 
-    /// Adds to the message of a loss which servers have the numbers.
+    /// Adds to the message of a loss which servers have the number.
     pub(super) fn explain(&self, run: &Run<'_>, verdict: &mut Verdict) {
         let Some(read) = self.last_incomplete().filter(|_| is_loss(verdict)) else { return };
         let Verdict::Violated(anomaly) = verdict else { return };
 
         let lost = lacking(&run.history.borrow(), read);
-        for number in lost.iter().take(MAX_NUMBERS) {
+        if let Some(number) = lost.first() {
             let names = |has_it: bool| {
                 let reads =
                     self.0.iter().filter(|(_, read)| read.elements.contains(number) == has_it);
                 Vec::from_iter(reads.map(|(server, _)| run.driver.name(*server))).join(", ")
             };
-            let shown = explorer::output::one_line(&json::show(number));
+            let shown = one_line(&json::show(number));
             anomaly.message += &match names(true) {
                 holders if holders.is_empty() => {
                     format!("\n  {shown} is on no server that has answered: {}", names(false))
                 }
                 holders => format!("\n  {shown} is on {holders}, but not on {}", names(false)),
             };
+        }
+        if lost.len() > 1 {
+            anomaly.message += &format!(". The last read lacks {} numbers in all", lost.len());
         }
         anomaly.message += "\n  The read was repeated for a minute. If a replica may lag for \
             longer, set `recovery_time` in [workload]";

@@ -1,7 +1,8 @@
 //! Compares a command's output with samples, apart from the parts that vary by themselves.
 //!
 //! An output's *look* is its words, and the numbers between them. A *number* is any word with a
-//! digit, such as a value, a time or an id. Samples with the same words form a *pattern*, which
+//! digit, such as a value, a time or an id. The parts of a time or a date are one number, because the
+//! samples share only some of them. Samples with the same words form a *pattern*, which
 //! keeps the numbers that they all share. So `{"code": 0, "index": 5}` and `{"code": 0, "index":
 //! 6}` accept any index, but no other code.
 
@@ -19,7 +20,7 @@ impl Look {
         let mut gaps = Vec::new();
         let mut numbers = Vec::new();
 
-        for word in text.split(|letter: char| !letter.is_alphanumeric()) {
+        for word in split(text) {
             if word.contains(char::is_numeric) {
                 numbers.push(word.to_owned());
             } else if !word.is_empty() {
@@ -30,6 +31,21 @@ impl Look {
         gaps.push(numbers);
         Self { words, gaps }
     }
+}
+
+/// Splits a text into its words and numbers. Punctuation between two digits separates nothing.
+fn split(text: &str) -> impl Iterator<Item = &str> {
+    let is_digit = |at: usize| text.as_bytes().get(at).is_some_and(u8::is_ascii_digit);
+    let is_separator = move |&(at, letter): &(usize, char)| {
+        let joins = "-:.".contains(letter) && at > 0 && is_digit(at - 1) && is_digit(at + 1);
+        !letter.is_alphanumeric() && !joins
+    };
+
+    let mut start = 0;
+    let ends = text.char_indices().filter(is_separator).chain([(text.len(), ' ')]);
+    ends.map(move |(end, letter)| {
+        &text[std::mem::replace(&mut start, end + letter.len_utf8())..end]
+    })
 }
 
 /// The numbers that samples have between two words.
@@ -123,6 +139,12 @@ mod tests {
 
         assert!(matches(&["0 17", "0 18"], "0 40"));
         assert!(!matches(&["0 17", "0 18"], "1 40"));
+    }
+
+    #[test]
+    fn a_time_varies_as_a_whole() {
+        let samples = ["at 2026-01-01T12:00:03Z → ok", "at 2026-01-01T12:00:04Z → ok"];
+        assert!(matches(&samples, "at 2026-01-02T13:07:00Z → ok"));
     }
 
     #[test]

@@ -257,8 +257,6 @@ impl Run<'_> {
             Err(why) => {
                 let hint =
                     self.driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
-                let why =
-                    format!("no server takes an update and shows it, even without faults: {why}");
                 self.driver.refuse(why + &hint.unwrap_or_default()).await
             }
         };

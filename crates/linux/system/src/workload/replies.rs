@@ -16,8 +16,10 @@ const NOT_FOUND: [&str; 3] = ["404", "410", "NOT_FOUND"];
 pub(super) struct Replies {
     /// The first reason why the command may not have worked.
     pub(super) problem: Option<Problem>,
-    /// The methods of the gRPC calls that were still waiting for their first message.
+    /// The methods of the gRPC calls that were still open at its end.
     pub(super) open_streams: BTreeSet<String>,
+    /// Those of them that were still waiting for their first message.
+    pub(super) silent_streams: BTreeSet<String>,
     /// The last reply, or all bytes of the last connection if those have no decoder.
     pub(super) last: String,
     /// Whether it has read anything from a server.
@@ -68,8 +70,9 @@ impl Replies {
 
             for (index, exchange) in exchanges.iter().enumerate() {
                 let is_last = index + 1 == exchanges.len();
+                replies.open_streams.extend(exchange.stream.map(|_| exchange.object()));
                 if exchange.stream == Some(Stream::Silent) {
-                    replies.open_streams.insert(exchange.object());
+                    replies.silent_streams.insert(exchange.object());
                 } else if exchange.stream == Some(Stream::Answering) && !(is_read && may_be_cut) {
                     // A stream, such as the one that renews a lease, stays open for as long as its
                     // client runs. But a read may print only a part of one that a fault has cut.

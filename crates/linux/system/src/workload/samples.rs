@@ -10,10 +10,11 @@
 
 use super::Run;
 use super::client::Client;
-use super::commands::{Attempt, Ended};
+use super::commands::{Attempt, Ended, Success};
 use super::looks::{Look, Patterns};
 use super::plan::{Line, REPLICATION_TIME};
 use super::uncounted::{Cause, Uncounted};
+use explorer::output::one_line;
 use node::NodeId;
 use serde_json::Value;
 use service::driver::{Assignment, CallRole};
@@ -30,7 +31,8 @@ const PAUSE_STEP: Duration = Duration::from_millis(200);
 /// The pauses before the reads that wait for a server to show something, in seconds. An answer must
 /// last for all of them to mean a missing key, and not an election or a replica's lag.
 const READ_PAUSES: [u64; 5] = [0, 1, 2, 3, 4];
-const UPDATES_PER_SERVER: usize = 2;
+/// The pause between a server's two updates, after which a time in a reply has changed.
+const CLOCK_TICK: Duration = Duration::from_secs(1);
 
 /// What the samples of one command have shown.
 #[derive(Default)]
@@ -40,7 +42,7 @@ struct Known {
     refusals: Patterns,
     /// Whether a success has read nothing that was recorded, as over UDP.
     may_lack_reply: bool,
-    /// The methods of the gRPC calls that a success has left unanswered.
+    /// The methods of the gRPC calls that a success has left open.
     open_streams: BTreeSet<String>,
 }
 
@@ -54,10 +56,15 @@ impl Known {
     /// Checks that a command has had all the replies that a success has.
     fn check_replies(&self, ended: &Ended) -> Result<(), Uncounted> {
         if !ended.replies.has_any && !self.may_lack_reply {
-            return Err(Uncounted::failed(format!("gets no reply, and {}", ended.printed())));
+            return Err(Uncounted::failed(format!(
+                "reads nothing from any server, and {}",
+                ended.printed()
+            )));
         }
-        if !ended.replies.open_streams.is_subset(&self.open_streams) {
-            return Err(Uncounted::failed("gets no complete reply"));
+        // It may be a call that was cut off, or a watch that only a contended lock needs.
+        if let Some(method) = ended.replies.silent_streams.difference(&self.open_streams).next() {
+            let text = format!("gets no reply to {}", one_line(method));
+            return Err(Uncounted { text, cause: Cause::Unfamiliar });
         }
         Ok(())
     }
@@ -100,16 +107,20 @@ impl Samples {
     }
 
     /// Judges a read that has ended well by its look.
-    pub(super) fn judge_read(&self, ended: &Ended, has_result: bool) -> Result<(), Uncounted> {
+    pub(super) fn judge_read(
+        &self,
+        ended: &Ended,
+        result: Option<Value>,
+    ) -> Result<Value, Uncounted> {
         self.read.check_replies(ended)?;
+        let result = result.ok_or_else(|| self.read.uncounted(ended, "which is no number"))?;
 
-        if !has_result {
-            return Err(self.read.uncounted(ended, "which is no number"));
+        // An error may explain why there is no value, or only a part of a set. But it cannot make
+        // up a register's value, so a warning beside that is harmless.
+        if result.is_number() || self.read.successes.has_words(&ended.remarks()) {
+            return Ok(result);
         }
-        if !self.read.successes.has_words(&ended.remarks()) {
-            return Err(self.read.uncounted(ended, "unlike a success"));
-        }
-        Ok(())
+        Err(self.read.uncounted(ended, "unlike a success"))
     }
 
     /// Returns whether a read has gone as those before the first update did.
@@ -130,6 +141,8 @@ pub(super) struct Sampler<'a, 'b> {
     number: u32,
     /// The servers whose read has shown a value.
     showing: BTreeSet<NodeId>,
+    /// The updates that have ended well, and that no server has shown.
+    refused: Vec<Ended>,
 }
 
 impl<'a, 'b> Sampler<'a, 'b> {
@@ -142,10 +155,11 @@ impl<'a, 'b> Sampler<'a, 'b> {
             samples: Samples { is_single: !calls.samples_every_server(), ..Samples::default() },
             number: FIRST_NUMBER,
             showing: BTreeSet::new(),
+            refused: Vec::new(),
         }
     }
 
-    /// Takes all samples. An error says what the latest update has done instead of working.
+    /// Takes all samples. An error says why they show no success.
     pub(super) async fn take(mut self) -> Result<Samples, String> {
         if self.samples.is_single {
             self.first_update().await?;
@@ -159,15 +173,34 @@ impl<'a, 'b> Sampler<'a, 'b> {
             before.clear();
         }
 
+        let mut accepting = Vec::new();
         for server in self.servers.clone() {
-            for _ in 0..UPDATES_PER_SERVER {
-                if self.update(server).await.is_err() {
-                    break;
-                }
-            }
+            accepting.extend(self.update(server).await.is_ok().then_some(server));
         }
+        sleep(CLOCK_TICK).await;
+        for server in accepting {
+            // A failure leaves its wording with one sample, so such updates will be read back.
+            let _outcome = self.update(server).await;
+        }
+
         self.read_again(before).await;
+        self.check_success_key()?;
         Ok(self.samples)
+    }
+
+    /// Checks that no refusal has a text of `success`. It would be reported as a lost update.
+    fn check_success_key(&self) -> Result<(), String> {
+        let successes = &self.samples.update.successes;
+        let refusal = self.refused.iter().find(|ended| !successes.has_words(&ended.look()));
+
+        match refusal.filter(|_| self.run.workload.success.is_some()) {
+            Some(ended) => Err(format!(
+                "`success` also matches an update that no server shows, which {}: choose a longer \
+                 text",
+                ended.printed()
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Returns each server's last two reads before any update, unless a missing key just prints
@@ -213,7 +246,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
             match self.update(server).await {
                 Ok(()) => return Ok(()),
                 Err(why) if driver.now() >= deadline => {
-                    return Err(format!("on {}, {why}", driver.name(server)));
+                    let name = driver.name(server);
+                    let summary = "no server takes an update and shows it, even without faults";
+                    return Err(format!("{summary}: on {name}, {why}"));
                 }
                 Err(_) => sleep(PAUSE_STEP * failures.min(10)).await,
             }
@@ -230,7 +265,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
         self.client.begin(&update, server).await;
         let result = self.learn_from(&update, server).await;
         let recorded = result.as_ref().map_err(|why| format!("is not confirmed: {why}"));
-        self.client.end(recorded.map(|()| update.value())).await;
+        self.client
+            .end(recorded.map(|()| Success { value: update.value(), is_read_back: false }))
+            .await;
         result
     }
 
@@ -244,12 +281,10 @@ impl<'a, 'b> Sampler<'a, 'b> {
             self.samples.update.add_success(&ended, ended.look());
             return Ok(());
         };
+        let printed = ended.printed();
         self.samples.update.refusals.add(ended.look());
-        Err(format!(
-            "`read` {instead} after `{key}` of {}, which {}",
-            update.value(),
-            ended.printed()
-        ))
+        self.refused.push(ended);
+        Err(format!("`read` {instead} after `{key}` of {}, which {printed}", update.value()))
     }
 
     /// Looks for a server that shows an update. An error says what its own server does instead.

@@ -5,6 +5,7 @@
 use crate::evidence::Fact;
 use crate::execution::state::State;
 use crate::execution::state::failovers::EndedCall;
+use crate::execution::state::trace::Transfer;
 use crate::scenario::roles::CallRole;
 use node::NodeId;
 use std::collections::BTreeSet;
@@ -40,7 +41,14 @@ impl State {
         let nodes = (0..self.machines.len() as u16).map(NodeId);
         let out = Vec::from_iter(nodes.filter(|node| self.is_out(*node)));
         let call = EndedCall { kind, server, began, ended: kernel::now(), is_answered };
-        self.clients.failovers.note_call(call, out);
+        let transfers = &self.trace.transfers;
+        let has_talked = |node, since| {
+            let mut recent = transfers.iter().rev().take_while(|transfer| transfer.at >= since);
+            recent.any(|Transfer { is_send, address, .. }| {
+                *is_send && address.from == node && address.to.index() < self.machines.len()
+            })
+        };
+        self.clients.failovers.note_call(call, out, has_talked);
         Some(())
     }
 

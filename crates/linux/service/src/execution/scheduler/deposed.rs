@@ -1,6 +1,6 @@
-//! A tour's rounds for a leader that does not know that it has been replaced.
+//! Rounds for a leader that does not know that it has been replaced.
 //!
-//! An ordinary round treats every victim alike, and so misses two kinds of bugs:
+//! An ordinary round of a tour treats every victim alike, and so misses two kinds of bugs:
 //!
 //! - A leader that was paused answers a read from its old state. A client that tries the other
 //!   hosts queues its updates at the paused one, and those depose it before that read.
@@ -8,18 +8,49 @@
 //!   hardly ever make its log outgrow its successor's.
 //!
 //! Only tests with `servers` have these rounds, because a Rust test has too few calls for them.
+//!
+//! Clients that choose their own servers have no tour, because their failures show no outage. Some
+//! of their runs just cut the leader off for longer than a short election timeout.
 
-use super::{Scheduler, odds};
+use super::{KEY, MILLISECOND, Scheduler, odds};
 use crate::scenario::roles::CallRole as Role;
-use node::NodeId;
+use node::{NodeId, mix};
 use std::time::Duration;
 use world::parts::Sides;
 use world::{Direction, FaultKind, Kind};
 
-/// The updates of a burst. A successor logs about four entries before it is hit.
+/// The updates of a burst. A successor logs about five entries before it is hit.
 const BURST_UPDATES: u16 = 8;
+/// The calls of clients that choose their own operations, of which one is probably an update.
+const BLIND_CALLS: u16 = 3;
+/// How long their leader then stays cut off. That is half of the usual period of faults.
+const BLIND_WAIT: u64 = 10_000 * MILLISECOND;
 
 impl Scheduler {
+    /// Sometimes cuts the leader off from all but the clients, if those choose their own servers.
+    pub(super) async fn depose_blindly(&mut self) -> Option<()> {
+        let seed = self.shared.state().case.as_ref()?.seed.0;
+        let is_due = mix(!KEY, seed).is_multiple_of(odds::BLIND_PARTITION_ONE_IN);
+        let has_time = kernel::now() + BLIND_WAIT < self.limit;
+        let victim =
+            self.likely_leader().filter(|_| self.draft.is_blind() && is_due && has_time)?;
+        if self.shared.state().members(victim).len() < 2 || !self.can_hit(victim, FaultKind::Cut) {
+            return None;
+        }
+
+        self.cut_off(victim, self.clients()).await?;
+        for _ in 0..BLIND_CALLS {
+            self.ask(Role::Update, victim).await;
+        }
+        self.sleep(BLIND_WAIT).await;
+        self.recover(|_| true).await;
+        Some(())
+    }
+
+    fn clients(&self) -> Vec<NodeId> {
+        (0..self.latest.len()).map(|client| self.client(client)).collect()
+    }
+
     /// Sometimes plays one of these rounds, and returns whether it has.
     pub(super) async fn depose(&mut self, victim: NodeId) -> bool {
         let members = self.shared.state().members(victim).len();
@@ -65,10 +96,12 @@ impl Scheduler {
 
     /// Fills the log of a leader that is cut off. It returns when its successor is out.
     async fn burst_round(&mut self, victim: NodeId) {
-        let clients = (0..self.latest.len()).map(|client| self.client(client)).collect();
-        let Some(partition) = self.cut_off(victim, clients).await else { return };
+        let Some(partition) = self.cut_off(victim, self.clients()).await else { return };
 
-        self.calls_left += BURST_UPDATES;
+        // The election may be over before the burst is, so only this call can show that it happened.
+        let witness = self.server();
+        self.calls_left += 1 + BURST_UPDATES;
+        self.call(Role::Update, witness).await;
         for _ in 0..BURST_UPDATES {
             self.call(Role::Update, victim).await;
         }
@@ -76,6 +109,8 @@ impl Scheduler {
         let has_successor = self.persist(Role::Update).await;
         let successor = self.likely_leader().filter(|node| has_successor && *node != victim);
         if let Some(successor) = successor {
+            self.ask_again(Role::Update, witness).await;
+
             // After a mere restart, the successor would win the next election too.
             let mut kinds = self.kinds_for(successor);
             kinds.retain(|kind| *kind != FaultKind::Restart);

@@ -11,7 +11,7 @@
 //! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
 //! - `tour`: rounds that wait for a failover, however long it takes
-//! - `deposed`: a tour's rounds for a leader that does not know that it has been replaced
+//! - `deposed`: rounds for a leader that does not know that it has been replaced
 //! - `style`: the odds of each step, which differ from case to case
 //! - `odds`: the odds that do not
 //! - `calls`: makes calls, and learns which nodes answer

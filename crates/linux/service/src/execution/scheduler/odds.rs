@@ -21,6 +21,8 @@ impl Percent {
 pub(super) const NOISY_NETWORK_ONE_IN: u64 = 8;
 /// One in this many runs with client programs has a crash and then a power loss in each round.
 pub(super) const RELAPSE_ONE_IN: u64 = 4;
+/// One in this many runs whose clients choose their own servers begins with a long partition.
+pub(super) const BLIND_PARTITION_ONE_IN: u64 = 2;
 /// One in this many partitions drops only incoming packets, and another only outgoing ones.
 pub(super) const ONE_WAY_CUT_ONE_IN: u64 = 10;
 
@@ -57,6 +59,8 @@ pub(super) const VISITOR_BRIDGES: Percent = Percent(50);
 pub(super) const READ_BEFORE_UPDATE: Percent = Percent(50);
 /// A victim that is cut off gets an update before the others can replace it.
 pub(super) const UPDATE_WHILE_CUT_OFF: Percent = Percent(70);
+/// Before its turn, a server is also taken out briefly amid overlapping updates.
+pub(super) const CROWD: Percent = Percent(25);
 /// A leader's round sends it a burst of updates that it cannot commit, and hits its successor.
 pub(super) const BURST: Percent = Percent(25);
 /// Otherwise, it is paused where no client reaches it.

@@ -70,6 +70,7 @@ impl Scheduler {
     }
 
     async fn play_rounds(&mut self) {
+        self.depose_blindly().await;
         while self.calls_left > 0 && kernel::now() < self.limit && !self.style.kinds.is_empty() {
             let before = self.calls_left;
             self.round().await;

@@ -117,6 +117,9 @@ impl Scheduler {
 
             let Some(victim) = self.next_victim().filter(|_| self.calls_left > 0) else { return };
             self.victim = Some(victim);
+            if self.draft.servers.is_some() && self.chance(odds::CROWD) {
+                self.crowded_round(victim).await;
+            }
             if !self.depose(victim).await {
                 self.tour_round(victim).await;
             }
@@ -186,6 +189,31 @@ impl Scheduler {
         if self.persist(Role::Read).await && self.chance(odds::READ_VICTIM_FIRST) {
             self.ask(Role::Read, victim).await;
         }
+    }
+
+    /// Takes a server out while its update overlaps another, and overlaps it again on its return.
+    /// An update that was waiting for a lock may then go on, although its lease has expired.
+    async fn crowded_round(&mut self, victim: NodeId) {
+        let mut kinds = vec![FaultKind::Pause, FaultKind::Pause, FaultKind::Cut];
+        kinds.retain(|kind| self.can_hit(victim, *kind));
+        let mut others = self.available_servers();
+        others.retain(|server| *server != victim);
+
+        let has_rivals = self.latest.len() > 1 && self.servers.contains(&victim);
+        let Some(kind) = self.pick(&kinds).filter(|_| has_rivals) else { return };
+        let Some(rival) = self.pick(&others) else { return };
+
+        for server in [rival, victim] {
+            self.call(Role::Update, server).await;
+            self.sleep(self.usual_time() / 4).await;
+        }
+        let fault = self.outage(kind, victim);
+        self.strike_now(victim, fault).await;
+
+        self.persist(Role::Update).await;
+        self.recover(|_| true).await;
+        self.persist(Role::Update).await;
+        self.calls_left = CALLS_PER_ROUND;
     }
 
     /// Stalls the victim's syncs, and gives it something to sync.
@@ -340,15 +368,14 @@ impl Scheduler {
 
     /// Repeats an operation on a server that has failed it. Another one's success may be due to a
     /// failover, or that one may have led all along.
-    async fn ask_again(&mut self, role: Role, server: Option<NodeId>) -> Option<()> {
-        let server = server?;
+    pub(super) async fn ask_again(&mut self, role: Role, server: NodeId) {
         let responder = self.responder;
 
         self.calls_left += 1;
-        let call = self.call(role, server).await?;
-        self.await_end(call, MAX_ATTEMPT).await;
+        if let Some(call) = self.call(role, server).await {
+            self.await_end(call, MAX_ATTEMPT).await;
+        }
         self.responder = responder;
-        Some(())
     }
 
     /// Tries the available servers in turn until one answers, for as long as a failover may take.
@@ -362,8 +389,10 @@ impl Scheduler {
         for attempt in 1.. {
             let Some(call) = self.call(role, server).await else { return false };
             if self.await_end(call, MAX_ATTEMPT).await {
-                if is_program && !self.outages.is_empty() && !failed.contains(&server) {
-                    self.ask_again(role, failed.first().copied()).await;
+                let is_unclear =
+                    is_program && !self.outages.is_empty() && !failed.contains(&server);
+                if let Some(&first) = failed.first().filter(|_| is_unclear) {
+                    self.ask_again(role, first).await;
                 }
                 return true;
             }

@@ -8,7 +8,8 @@
 //!
 //! - A follower refuses an update, and the leader then accepts one. That is another server.
 //! - A fault begins or ends in between, or a packet is delayed at random.
-//! - A machine that has just returned was still starting.
+//! - The server has just returned, and may still be starting. Or another machine has, and has not
+//!   talked to its peers yet.
 //! - The system had not yet answered anything, so its failures did not begin with the outage.
 
 use node::NodeId;
@@ -66,8 +67,14 @@ impl Failovers {
         self.returned_at.insert(node, at);
     }
 
-    /// Records the end of a call, and the machines that are out now.
-    pub(in crate::execution) fn note_call(&mut self, call: EndedCall, out: Vec<NodeId>) {
+    /// Records the end of a call, and the machines that are out now. `has_talked` says whether a
+    /// machine has sent data to another since a time.
+    pub(in crate::execution) fn note_call(
+        &mut self,
+        call: EndedCall,
+        out: Vec<NodeId>,
+        has_talked: impl Fn(NodeId, u64) -> bool,
+    ) {
         let EndedCall { kind, server, began, ended, is_answered } = call;
         if self.out != out {
             self.failures.clear();
@@ -92,7 +99,9 @@ impl Failovers {
         }
 
         let mut returned = self.returned_at.iter().filter(|(node, _)| !self.out.contains(node));
-        let is_starting = returned.any(|(_, at)| began < at + START_TIME_NS);
+        let is_starting = returned.any(|(&node, &at)| {
+            began < at + START_TIME_NS && (node == server || !has_talked(node, at))
+        });
         let first = Failures { since: began, servers: BTreeSet::new() };
         let failures = self.failures.entry(kind).or_insert(first);
         failures.servers.extend((!is_starting).then_some(server));
@@ -114,7 +123,7 @@ mod tests {
             ended: (at_s + 1) * SECOND,
             is_answered,
         };
-        failovers.note_call(call, vec![NodeId(0)]);
+        failovers.note_call(call, vec![NodeId(0)], |_, _| false);
     }
 
     fn outage() -> Failovers {
