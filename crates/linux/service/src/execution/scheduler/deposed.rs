@@ -12,9 +12,9 @@
 //! Clients that choose their own servers have no tour, because their failures show no outage. Some
 //! of their runs just cut the leader off for longer than a short election timeout.
 
-use super::{KEY, MILLISECOND, Scheduler, odds};
+use super::{MILLISECOND, Scheduler, odds};
 use crate::scenario::roles::CallRole as Role;
-use node::{NodeId, mix};
+use node::NodeId;
 use std::time::Duration;
 use world::parts::Sides;
 use world::{Direction, FaultKind, Kind};
@@ -30,7 +30,8 @@ impl Scheduler {
     /// Sometimes cuts the leader off from all but the clients, if those choose their own servers.
     pub(super) async fn depose_blindly(&mut self) -> Option<()> {
         let seed = self.shared.state().case.as_ref()?.seed.0;
-        let is_due = mix(!KEY, seed).is_multiple_of(odds::BLIND_PARTITION_ONE_IN);
+        // A search has consecutive seeds, so even a short one has such a case.
+        let is_due = seed % odds::BLIND_PARTITION_ONE_IN == 1;
         let has_time = kernel::now() + BLIND_WAIT < self.limit;
         let victim =
             self.likely_leader().filter(|_| self.draft.is_blind() && is_due && has_time)?;

@@ -50,6 +50,8 @@ pub(super) struct Tour {
     misses: u32,
     /// Whether a round has stopped a majority. That tests restarts instead of a failover.
     has_lost_quorum: bool,
+    /// Whether a leader has had one of the rounds of `deposed`.
+    has_deposed: bool,
 }
 
 impl Tour {
@@ -59,6 +61,7 @@ impl Tour {
             wait: nanos(bounds.failover_wait),
             misses: 0,
             has_lost_quorum: false,
+            has_deposed: false,
         }
     }
 }
@@ -120,7 +123,11 @@ impl Scheduler {
             if self.draft.servers.is_some() && self.chance(odds::CROWD) {
                 self.crowded_round(victim).await;
             }
-            if !self.depose(victim).await {
+            if !self.tour().has_deposed && self.depose(victim).await {
+                // Ordinary rounds find other bugs, so the victim gets one too.
+                self.tour().has_deposed = true;
+                self.tour().waiting.push(victim);
+            } else {
                 self.tour_round(victim).await;
             }
         }
