@@ -74,20 +74,27 @@ impl State {
         }
     }
 
-    /// Returns whether a machine of a replicated group cannot take part in it.
-    fn is_out(&self, node: NodeId) -> bool {
+    fn is_stopped(&self, node: NodeId) -> bool {
         let machine = &self.machines[node.index()];
-        let is_stopped = !machine.up
+        !machine.up
             || machine.host.paused.is_some()
             || machine.scripted.is_paused
-            || !machine.stalls.is_empty();
+            || !machine.stalls.is_empty()
+    }
 
-        let members = self.members(node);
+    /// Returns whether a machine of a replicated group cannot take part in it.
+    fn is_out(&self, node: NodeId) -> bool {
+        let mut members = self.members(node);
+        if members.len() < 2 {
+            return false;
+        }
+
+        // A standby loses nothing by being cut off from a primary that has stopped.
+        members.retain(|member| !self.is_stopped(*member));
         let is_linked = |other: &&NodeId| {
             **other == node || self.is_connected(node, **other) && self.is_connected(**other, node)
         };
-        let is_cut_off = 2 * members.iter().filter(is_linked).count() <= members.len();
-        members.len() > 1 && (is_stopped || is_cut_off)
+        self.is_stopped(node) || 2 * members.iter().filter(is_linked).count() <= members.len()
     }
 
     /// Returns the facts about failovers, once the run has ended.
