@@ -1,4 +1,5 @@
-//! Compiles the loader, a small static executable that this crate embeds.
+//! Compiles the loader, a small static executable that this crate embeds. It also passes on the
+//! level of optimization.
 
 use std::env::var_os;
 use std::path::PathBuf;
@@ -10,6 +11,9 @@ const FLAGS: &str = "--edition=2024 --crate-name=loader --cap-lints=allow -Copt-
 
 fn main() {
     println!("cargo::rerun-if-changed=loader");
+    let level = var_os("OPT_LEVEL").expect("cargo sets OPT_LEVEL");
+    println!("cargo::rustc-env=KERNEL_OPT_LEVEL={}", level.display());
+
     let output = PathBuf::from(var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("loader");
     // An empty loader makes programs unsupported, and leaves the rest of the crate working.
     std::fs::write(&output, []).expect("OUT_DIR is writable");

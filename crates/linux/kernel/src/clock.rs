@@ -23,6 +23,15 @@ impl Kernel {
         }
     }
 
+    /// Like [`read_clock`](Self::read_clock), for a program. Faults of that clock can then matter.
+    pub(crate) fn use_clock(&mut self, here: Id, clock: Clock) -> u64 {
+        if here != Id::TEST {
+            self.uses.wall |= clock == Clock::Wall;
+            self.uses.clock |= clock == Clock::Monotonic;
+        }
+        self.read_clock(here, clock)
+    }
+
     /// Returns the nanoseconds that [`Config::date`](crate::Config::date) adds to each wall clock.
     pub(crate) fn date_shift(&self) -> i64 {
         let nanos = |date: u64| i64::try_from(date.saturating_mul(SECOND)).unwrap_or(i64::MAX);

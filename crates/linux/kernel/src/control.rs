@@ -15,6 +15,7 @@ pub use threads::{
 };
 
 use crate::disk::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};
+use crate::excerpts::Excerpts;
 use crate::fs::container::Container;
 use crate::fs::lookups::Lookup;
 use crate::fs::sharing::FileChange;
@@ -447,7 +448,19 @@ pub fn arm_cue(cue: Cue) {
 
 /// Takes the effects that were logged since the last call.
 pub fn effects() -> Vec<Effect> {
-    with_kernel(|kernel| std::mem::take(&mut kernel.triggers.effects))
+    with_kernel(|kernel| {
+        let logged = std::mem::take(&mut kernel.triggers.effects);
+        let write = |Effect { at, machine, thread, label, stop, sent, epoch }| Effect {
+            at,
+            machine,
+            thread,
+            label: kernel.write_label(label),
+            stop,
+            sent,
+            epoch,
+        };
+        logged.into_iter().map(write).collect()
+    })
 }
 
 /// Arms a fault on a future packet.
@@ -590,5 +603,15 @@ pub fn uses() -> Uses {
 
 /// Takes the records that were logged since the last call.
 pub fn records() -> Vec<Record> {
-    with_kernel(|kernel| std::mem::take(&mut kernel.log))
+    exchange_records(Vec::new())
+}
+
+/// Like [`records`], but the next ones are added to `spare`, whose memory is thus reused.
+pub fn exchange_records(spare: Vec<Record>) -> Vec<Record> {
+    with_kernel(|kernel| std::mem::replace(&mut kernel.log, spare))
+}
+
+/// Takes the bytes that the records' excerpts stand for. Call this last, after [`effects`].
+pub fn take_excerpts() -> Excerpts {
+    with_kernel(|kernel| std::mem::take(&mut kernel.excerpts))
 }

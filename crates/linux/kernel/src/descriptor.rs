@@ -330,7 +330,7 @@ impl Kernel {
                     _ => Info { signal, code: POLL_IN, source, value, ..Info::default() },
                 };
                 // The signal may end the process, so it waits until the current change is complete.
-                self.set_timer(self.now, Event::InputSignal(machine, owner, info));
+                self.set_timer(self.now, Event::InputSignal(machine, owner, info.into()));
             }
         }
     }

@@ -209,12 +209,12 @@ impl Kernel {
 
     /// Queues the registrations of a file that are interested in one of `events`.
     pub(crate) fn notify_watchers(&mut self, file: FileId, events: Events) {
-        let Ok(watchers) = self.descriptors.file(file).map(|file| file.watchers.clone()) else {
-            return;
-        };
+        let count = self.descriptors.file(file).map_or(0, |file| file.watchers.len());
         // Set to `EXCLUSIVE` once an exclusive registration has woken a thread.
         let mut skipped = 0;
-        for Watcher { epoll, fd } in watchers {
+        for index in 0..count {
+            let Ok(watched) = self.descriptors.file(file) else { return };
+            let Watcher { epoll, fd } = watched.watchers[index];
             let target = Target { file: Some(file), fd };
             let Ok(instance) = self.epoll(epoll) else { continue };
             let interest = instance.registrations.get(&target).map_or(0, |r| r.interest.events);

@@ -1,5 +1,6 @@
 //! The log of what processes do. It is hashed to compare runs, and shown in failure reports.
 
+use crate::excerpts::Excerpt;
 use crate::id::Id;
 use node::mix;
 use std::ops::Range;
@@ -17,6 +18,8 @@ pub struct Record {
     pub peer: Option<Id>,
     /// A description, such as `9 bytes to log`.
     pub text: String,
+    /// For a send or a receive: the bytes that it has in place of a description.
+    pub excerpt: Option<Excerpt>,
     /// The file's name, for a write or a successful sync.
     pub file: Option<String>,
     /// A hash of all the bytes that were written, sent or received.

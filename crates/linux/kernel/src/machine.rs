@@ -164,6 +164,18 @@ impl Machine {
         Rng::new(mix(key, *nth))
     }
 
+    /// Returns whether its schedule can preempt a thread at a system call.
+    pub(crate) fn may_preempt(&self) -> bool {
+        let Schedule { load, preemptions, .. } = &self.schedule;
+        load.is_some() || !preemptions.is_empty() || self.preempts_at_random()
+    }
+
+    /// Preempting a process's only thread would show nothing that a pause does not, unless the
+    /// machine is slow.
+    pub(crate) fn preempts_at_random(&self) -> bool {
+        self.schedule.one_in != 0 && (self.threads > 1 || self.schedule.is_slow)
+    }
+
     pub(crate) fn end_incarnation(&mut self) {
         self.incarnation += 1;
         self.threads = 0;

@@ -112,14 +112,24 @@ impl dyn Memory + '_ {
 
 /// The buffers of one call, treated as a single sequence of bytes. No access goes beyond them.
 #[derive(Clone, Debug)]
-pub(crate) struct Buffers(Vec<IoVec>);
+pub(crate) enum Buffers {
+    Single(IoVec),
+    Vector(Vec<IoVec>),
+}
 
 impl Buffers {
     /// The most bytes that Linux transfers in one call.
     const MAX_LEN: usize = 0x7fff_f000;
 
     pub(crate) fn single(base: Addr, len: usize) -> Self {
-        Self(vec![IoVec { base, len: len.min(Self::MAX_LEN) }])
+        Self::Single(IoVec { base, len: len.min(Self::MAX_LEN) })
+    }
+
+    fn parts(&self) -> &[IoVec] {
+        match self {
+            Self::Single(part) => std::slice::from_ref(part),
+            Self::Vector(parts) => parts,
+        }
     }
 
     /// Reads an array of `struct iovec`.
@@ -136,27 +146,30 @@ impl Buffers {
             Ok(IoVec { base, len })
         });
         let parts = parts.filter(|part| !matches!(part, Ok(IoVec { len: 0, .. })));
-        parts.collect::<Result<_, _>>().map(Self)
+        parts.collect::<Result<_, _>>().map(Self::Vector)
     }
 
     /// Returns whether this is an `iovec` array with a total length of 0. Linux does not pass such
     /// a call on to the file.
     pub(crate) fn is_empty_vector(&self) -> bool {
-        self.0.is_empty()
+        self.parts().is_empty()
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.0.iter().map(|part| part.len).sum()
+        self.parts().iter().map(|part| part.len).sum()
     }
 
     /// Reads at most `limit` bytes, after the first `skip`.
+    #[expect(clippy::slow_vector_initialization, reason = "most buffers are small")]
     pub(crate) fn gather(
         &self,
         memory: &dyn Memory,
         skip: usize,
         limit: usize,
     ) -> Result<Vec<u8>, Errno> {
-        let mut bytes = vec![0; self.len().saturating_sub(skip).min(limit)];
+        // `vec![0; n]` would use `calloc`, which does without glibc's fast cache.
+        let mut bytes = Vec::new();
+        bytes.resize(self.len().saturating_sub(skip).min(limit), 0);
         let mut done = 0;
         for IoVec { base, len } in self.window(skip, limit) {
             memory.read(base, &mut bytes[done..done + len])?;
@@ -182,7 +195,7 @@ impl Buffers {
 
     /// Returns the nonempty parts that hold at most `limit` bytes after the first `skip`.
     fn window(&self, mut skip: usize, mut limit: usize) -> impl Iterator<Item = IoVec> {
-        self.0.iter().filter_map(move |part| {
+        self.parts().iter().filter_map(move |part| {
             let skipped = skip.min(part.len);
             let len = (part.len - skipped).min(limit);
             (skip, limit) = (skip - skipped, limit - len);

@@ -10,6 +10,7 @@ use crate::machine::{Preemption, Schedule};
 use crate::memory::Addr;
 use crate::os::child::Stretch;
 use crate::os::symbols::Stack;
+use crate::program::signals::SignalStack;
 use crate::resources::{Attributes, Resources};
 use crate::state::{Event, Kernel, TimerId};
 use crate::stepping::Visits;
@@ -97,12 +98,16 @@ pub(crate) struct Thread {
     pub(crate) machine: Id,
     /// Its number within its process.
     pub(crate) ordinal: u32,
-    /// The id of the real thread behind a closure's thread.
+    /// The id that the C library has for a closure's thread.
     pub(crate) host_id: Pid,
     pub(crate) status: Status,
     /// Whether a signal has stopped its process. It stays in the ready queue, but does not run.
     pub(crate) is_stopped: bool,
     pub(crate) attributes: Attributes,
+    /// The name of a closure's thread, unless it has that of the real process.
+    pub(crate) name: Option<[u8; 16]>,
+    /// The stack that a closure's thread has named for its signal handlers.
+    pub(crate) signal_stack: SignalStack,
     /// Whether it has started another thread.
     pub(crate) is_parent: bool,
     /// Its CPU time, in nanoseconds.
@@ -146,6 +151,8 @@ impl Thread {
             status: Status::Runnable,
             is_stopped: false,
             attributes: Attributes::default(),
+            name: None,
+            signal_stack: SignalStack::DISABLED,
             is_parent: false,
             cpu: 0,
             timed_out: false,
@@ -379,7 +386,17 @@ impl Kernel {
     }
 
     /// Preempts a thread before or after its current call, if that is due. Returns whether it was.
+    #[inline]
     pub(crate) fn preempt(&mut self, id: ThreadId, after: bool) -> bool {
+        let thread = &self.scheduler.threads[id];
+        if thread.slice < TIME_SLICE && !self.machines[thread.machine.0].may_preempt() {
+            self.scheduler.last_readied = None;
+            return false;
+        }
+        self.draw_preemption(id, after)
+    }
+
+    fn draw_preemption(&mut self, id: ThreadId, after: bool) -> bool {
         let due = self.draw_long_preemption(id, after);
         let due = due.or_else(|| self.scheduled_preemption(id, after));
         self.suspend(id, due, after)
@@ -481,8 +498,7 @@ impl Kernel {
         let address = (incarnation, thread, call, after);
         let mut at_calls = preemptions.iter().filter(|listed| listed.instruction.is_none());
         let listed = at_calls.find(|p| (p.incarnation, p.thread, p.call, p.after) == address);
-        // Preempting a process's only thread would show nothing that a pause does not.
-        if listed.is_some() || *one_in == 0 || machine.threads < 2 && !is_slow {
+        if listed.is_some() || !machine.preempts_at_random() {
             return listed.copied();
         }
         let mut rng = Rng::at(machine.key(self.config.seed), [thread.into(), call.into()]);
@@ -532,8 +548,8 @@ impl Kernel {
             .filter(|id| !self.programs.workers.busy.contains_key(id))
     }
 
-    /// Returns a machine's live thread with this id. A closure's thread also has its real id, which
-    /// the C library passes for functions such as `pthread_setaffinity_np`.
+    /// Returns a machine's live thread with this id. A closure's thread also has the C library's id,
+    /// which that passes for functions such as `pthread_setaffinity_np`.
     pub(crate) fn find_thread(&self, here: Id, tid: Pid) -> Option<ThreadId> {
         self.threads_on(here).find(|id| match self.programs.find(*id) {
             Some(task) => task.tid == tid,
@@ -548,6 +564,7 @@ impl Kernel {
     pub(crate) fn inherit(&mut self, parent: ThreadId, child: ThreadId) {
         let threads = &mut self.scheduler.threads;
         threads[child].attributes = threads[parent].attributes.inherited();
+        threads[child].name = threads[parent].name;
         threads[parent].is_parent = true;
         if self.signals.mask(parent) != 0 {
             self.signals.set_mask(child, self.signals.mask(parent));

@@ -5,11 +5,13 @@
 
 use crate::descriptor::{Descriptors, Recipient};
 use crate::disk::{Loss, Unsynced};
+use crate::excerpts::Excerpts;
 use crate::fs::FileSystem;
 use crate::id::{FileId, Id, Pid, ThreadId};
 use crate::log::{Activity, Record, hash};
 use crate::machine::Machine;
 use crate::net::{self, Net};
+use crate::os::lists::long_list;
 use crate::program::Programs;
 use crate::program::signals::Info;
 use crate::scheduler::{Channel, Scheduler};
@@ -35,6 +37,9 @@ pub struct Config {
     pub call_time: Option<Duration>,
     /// Whether each [`Record`] gets a stack trace. This does not affect the run.
     pub backtraces: bool,
+    /// Whether the records of short messages have an [`Excerpt`](crate::Excerpt) in place of a text.
+    /// The labels of sends are then written late too, so `label_mask` must not change in the run.
+    pub defers_texts: bool,
     /// Whether to log [`Effect`](crate::Effect)s, which cues need too.
     pub logs_effects: bool,
     /// Whether those include the reads of a file that has a shared lock.
@@ -50,6 +55,9 @@ pub struct Config {
     /// Whether to intercept only calls of the C library's functions, and not raw system calls, as
     /// on a host that cannot trap them.
     pub interpose_only: bool,
+    /// Whether each simulated thread must have a real one, as a debugger needs. This is slower, and
+    /// does not affect the run.
+    pub real_threads: bool,
     /// Whether [`offer_snapshot`](crate::offer_snapshot) has an effect.
     pub snapshots: bool,
     /// Whether the output of programs is also written to standard error.
@@ -98,6 +106,7 @@ pub(crate) struct Kernel {
     pub(crate) fs: FileSystem,
     pub(crate) net: Net,
     pub(crate) log: Vec<Record>,
+    pub(crate) excerpts: Excerpts,
     pub(crate) uses: Uses,
     /// A description of each use of [`Config::unsimulated`].
     pub(crate) assumptions: Set<(String, &'static str)>,
@@ -119,7 +128,7 @@ struct WallTimer {
     at: u64,
 }
 
-/// What happens when a timer fires.
+/// What happens when a timer fires. Large payloads are boxed, because the map moves its entries.
 pub(crate) enum Event {
     /// A thread's wait times out.
     Timeout(ThreadId),
@@ -129,7 +138,7 @@ pub(crate) enum Event {
     /// A process's timer with this id expires.
     ProgramTimer(Pid, i32),
     /// The owner of a file on this machine gets a signal, such as `SIGIO`.
-    InputSignal(Id, Recipient, Info),
+    InputSignal(Id, Recipient, Box<Info>),
     /// The delay of the cue with this number ends.
     Cue(usize),
 }
@@ -153,10 +162,11 @@ impl Kernel {
             descriptors: Descriptors::default(),
             fs: FileSystem::new(config.seed, config.date, config.logs_host_reads),
             net: Net::default(),
-            log: Vec::new(),
+            log: long_list(),
+            excerpts: Excerpts::new(config.defers_texts),
             uses: Uses::default(),
             assumptions: Set::new(),
-            triggers: Triggers::default(),
+            triggers: Triggers { effects: long_list(), ..Triggers::default() },
             watch: Watch::default(),
             exits: VecDeque::new(),
             timers: BTreeMap::new(),
@@ -198,6 +208,7 @@ impl Kernel {
             activity,
             peer,
             text,
+            excerpt: None,
             file: None,
             payload: hash(payload),
             number: self.records,
@@ -317,7 +328,9 @@ impl Kernel {
                 Event::Net(event) => self.on_net_event(event),
                 Event::TimerFd(file) => self.expire_timerfd(file),
                 Event::ProgramTimer(pid, id) => self.expire_program_timer(pid, id),
-                Event::InputSignal(machine, owner, info) => self.signal_owner(machine, owner, info),
+                Event::InputSignal(machine, owner, info) => {
+                    self.signal_owner(machine, owner, *info)
+                }
                 Event::Cue(number) => {
                     self.triggers.stops.push_back(number);
                     self.wake_all(Channel::Stop);

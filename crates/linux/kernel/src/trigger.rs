@@ -3,6 +3,7 @@
 
 use crate::errno::SysResult;
 use crate::id::Id;
+use crate::labels::Label;
 use crate::log::PacketFault;
 use std::collections::VecDeque;
 use world::Edge;
@@ -33,7 +34,7 @@ pub enum Action {
 /// A system call that changes a disk, sends or listens, described so that it can be recognized
 /// after the program has changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Effect {
+pub struct Effect<L = String> {
     /// When the call began.
     pub at: u64,
     /// The caller's machine.
@@ -41,7 +42,7 @@ pub struct Effect {
     /// The caller's number among the threads of that machine.
     pub thread: u32,
     /// What it does, such as `send "GET users" to db` or `sync wal/#`.
-    pub label: String,
+    pub label: L,
     /// The number of an [`Action::Stop`] that it has triggered.
     pub stop: Option<usize>,
     /// For a send over TCP, its receiver and its [stream](crate::Message::stream).
@@ -129,7 +130,7 @@ pub(crate) struct Triggers {
     pub(crate) armed: Vec<(Id, Trigger)>,
     pub(crate) cues: Vec<Cue>,
     /// The effects so far, if [`Config::logs_effects`](crate::Config::logs_effects) is set.
-    pub(crate) effects: Vec<Effect>,
+    pub(crate) effects: Vec<Effect<Label>>,
     /// See [`Effect::epoch`].
     pub(crate) epochs: node::Map<Id, u64>,
     pub(crate) packets: Vec<PacketTrigger>,

@@ -3,6 +3,7 @@
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Reply, Request, Snapshots};
 use crate::scenario::ServiceCase;
+use crate::scenario::text::parse_case;
 use explorer::Outcome;
 use process_pool::child::Host;
 use std::io;
@@ -41,10 +42,10 @@ impl Server {
     pub(crate) fn receive(&self) -> Option<(Job, Request)> {
         loop {
             let (request, _) = self.host.receive::<Request>().ok()??;
-            match toml::from_str(&request.case) {
+            match parse_case(&request.case) {
                 Ok(case) => return Some((Job::new(case, self.options, &request), request)),
                 Err(error) => {
-                    let why = format!("the case cannot be read: {}", error.message());
+                    let why = format!("the case cannot be read: {error}");
                     self.send_result(Outcome::unknown(why).into()).ok()?;
                 }
             }

@@ -88,6 +88,8 @@ pub(crate) fn stepping_gap() -> Option<&'static str> {
     None
 }
 
+pub(crate) const IS_OPTIMIZED: bool = true;
+
 pub(crate) fn disable_aslr(_: &mut Command) {}
 
 pub(crate) fn fork_each(_: impl Fn() -> bool) -> std::io::Result<ExitStatus> {

@@ -2,7 +2,7 @@
 
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
-use crate::execution::mask_signature;
+use crate::execution::{IS_OPTIMIZED, mask_signature};
 use crate::report;
 use crate::scenario::solo_cases::OWN_KINDS;
 use crate::scenario::sweep::{Account, Size, Tallies};
@@ -29,6 +29,12 @@ const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
 
 /// The time limit of shrinking whose runs are limited.
 const SHRINK_TIME: Duration = Duration::from_secs(30 * 60);
+
+/// A search that takes this long would repay an optimized build.
+const LONG_SEARCH: Duration = Duration::from_secs(20);
+
+/// The lines of the install guide's manifest that speed up cases.
+const FAST_PROFILE: &str = include_str!("fast-profile.toml");
 
 /// A service on its engine.
 pub struct Trials<'a> {
@@ -95,6 +101,17 @@ impl<'a> Trials<'a> {
             report.vacuous.splice(at..at, reasons);
         }
         report::advise(report);
+    }
+
+    /// Says how to optimize the harness, if that would have saved much of a Rust test's time.
+    fn build_advice(&self, report: &Report) -> Option<String> {
+        let is_slow = !IS_OPTIMIZED && report.elapsed >= LONG_SEARCH;
+        (is_slow && !self.service.runs_programs && !self.service.options.client_kind.is_system()).then(|| {
+            format!(
+                "Tribunal was built without optimization, so its cases are several times slower. \
+                 Add these lines to your workspace's Cargo.toml:\n\n{FAST_PROFILE}"
+            )
+        })
     }
 
     /// Judges a whole campaign.
@@ -320,6 +337,7 @@ impl Subject for Trials<'_> {
             lines,
             limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
             warnings,
+            build_advice: self.build_advice(report),
             unmatched: sweep.map(|size| campaign.unmatched_entries(size.cases)).unwrap_or_default(),
             seed: seed.map(SeedToken::from),
             first_run: self.service.first_run.failures.clone(),

@@ -199,6 +199,8 @@ pub struct Summary {
     pub limits: Vec<String>,
     /// The warnings that the user must see even if the test passes.
     pub warnings: Vec<String>,
+    /// How to build the tests so that they run faster. A process shows this only once.
+    pub build_advice: Option<String>,
     /// The entries of [`Budget::except`] that no case has matched, if a whole sweep has run.
     pub unmatched: Vec<String>,
     /// The seed of a case that shows why the verdict is unknown.

@@ -15,6 +15,7 @@ use explorer::{Anomaly, Broken, Budget, Counterexample, Replay, Verdict, signatu
 use process_pool::test_program::Searched;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::sync::Once;
 
 /// The line below the overview of a system's findings.
 const ACCEPT_HELP: &str = "  help     to accept one, add `{ signature = \"…\" }` to the list \
@@ -51,6 +52,11 @@ impl Conclusion<'_> {
             let warnings = self.summary.warnings.iter();
             warnings.for_each(|warning| warn(&format!("{}: {warning}", report.scenario)));
         }
+        if let Some(advice) = &self.summary.build_advice {
+            static ADVISE: Once = Once::new();
+            ADVISE.call_once(|| warn(advice));
+        }
+
         let is_unexpected = exhibit.iter().any(|exhibit| !self.is_expected(&exhibit.anomaly));
         let saved = is_unexpected.then(|| self.explored.save()?.ok()).flatten();
         let failures = self.failures(saved.as_ref().map(|path| caller.shown(path)));

@@ -3,7 +3,9 @@
 use super::simulation::{Reason, halt};
 use super::threads::{InKernel, Locked, current, with_kernel};
 use super::{stacks, steps};
+use crate::clock::Clock;
 use crate::errno::{Errno, Stop};
+use crate::memory::{Addr, Memory, Timespec};
 use crate::os::{is_out_of_time, memory::LocalMemory, raw};
 use crate::progress::Progress;
 use crate::signal::Action;
@@ -69,7 +71,16 @@ fn handle_signals() {
 unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) -> (Locked, isize) {
     // SAFETY: it is used for this call only, for whose addresses the caller vouches.
     let memory = &unsafe { LocalMemory::new() };
-    let (thread, here, progress) = (current(), simulation.machine(), &mut Progress::default());
+    let (thread, here) = (current(), simulation.machine());
+
+    // Half of an async runtime's calls are this one, which neither blocks nor has faults.
+    if number == libc::SYS_clock_gettime && registers[0] as i32 == libc::CLOCK_MONOTONIC {
+        let time = Timespec::from_nanos(simulation.kernel.use_clock(here, Clock::Monotonic));
+        let stored = (memory as &dyn Memory).put(Addr(registers[1]), &time);
+        return (simulation, stored.map_or_else(|Errno(errno)| -(errno as isize), |()| 0));
+    }
+
+    let progress = &mut Progress::default();
     loop {
         let kernel = &mut simulation.kernel;
         let (logged, changes) = (kernel.log.len(), kernel.fs.changes);

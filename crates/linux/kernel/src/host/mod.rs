@@ -1,7 +1,7 @@
 //! Runs a simulation on this process's threads, and intercepts their system calls.
 //!
-//! Simulated threads are real threads, of which one runs at a time (`threads`). Their system calls
-//! reach the table (`entry`) in two ways:
+//! One simulated thread runs at a time (`threads`). They take turns on one real thread (`fibers`),
+//! or else each has its own. Their system calls reach the table (`entry`) in two ways:
 //!
 //! - `interpose` redefines the C library's functions, and the linker prefers these definitions.
 //!   This is fast, and works everywhere.
@@ -19,6 +19,9 @@
 #![expect(unsafe_code, reason = "this module is the boundary with the C library")]
 
 mod entry;
+#[cfg_attr(target_arch = "x86_64", path = "fibers/mod.rs")]
+#[cfg_attr(not(target_arch = "x86_64"), path = "fibers/none.rs")]
+mod fibers;
 mod interpose;
 #[cfg(target_arch = "x86_64")]
 mod parked;

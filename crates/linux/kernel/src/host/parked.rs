@@ -48,8 +48,9 @@ extern "C" fn on_signal(_: c_int, _: *mut siginfo_t, frame: *mut c_void) {
 }
 
 impl Parked {
-    /// Stops a thread that waits at its gate, or is about to.
-    pub(super) fn new(thread: i32) -> io::Result<Self> {
+    /// Stops a thread that waits at its gate, or is about to. A carrier of fibers runs with another
+    /// thread's storage, so it needs its own `handle`.
+    pub(super) fn new(thread: i32, handle: Option<libc::pthread_t>) -> io::Result<Self> {
         let signal = libc::SIGRTMAX() - 1;
         // SAFETY: only this function sends the signal. The handler takes no lock and never returns.
         unsafe { raw::install(signal, on_signal, libc::SA_RESTART) };
@@ -58,8 +59,10 @@ impl Parked {
         }
         HAS_STOPPED.pass();
         let [frame, thread_pointer] = STOPPED.each_ref().map(|stored| stored.load(Relaxed));
-        let id_word =
-            thread_pointer.wrapping_byte_add(id_offset().ok_or(io::ErrorKind::Unsupported)?);
+        let own = handle.map(|handle| std::ptr::with_exposed_provenance_mut(handle as usize));
+        let id_word = own
+            .unwrap_or(thread_pointer)
+            .wrapping_byte_add(id_offset().ok_or(io::ErrorKind::Unsupported)?);
         Ok(Self { frame, thread_pointer, id_word })
     }
 

@@ -1,8 +1,9 @@
 //! Starts a simulation, watches it, and ends it when it cannot go on.
 
 use super::snapshot::Paused;
+use super::stacks::Threads;
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
-use super::{interpose, stacks, steps, traps};
+use super::{fibers, interpose, stacks, steps, traps};
 use crate::id::ThreadId;
 use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, is_out_of_time, raw};
 use crate::state::{Config, Kernel};
@@ -172,6 +173,7 @@ pub(super) fn prepare(config: &Config) {
     stacks::prepare();
     steps::prepare();
     traps::prepare(!config.interpose_only);
+    fibers::prepare(traps::are_enabled() && !config.real_threads);
     OUT_OF_TIME.store(false, Ordering::Relaxed);
     HAS_PROGRESSED.store(false, Ordering::Relaxed);
 }
@@ -217,9 +219,9 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
     })
 }
 
-/// Pins this thread and its descendants to one core, to make context switches cheap. A switch costs
-/// several times more across cores. It also costs twice as much if the woken thread preempts the
-/// waker before the waker has parked.
+/// Pins this thread and its descendants to one core, to make real context switches cheap. A switch
+/// costs several times more across cores. It also costs twice as much if the woken thread preempts
+/// the waker before the waker has parked.
 pub(super) fn stay_on_this_core() {
     // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is
     // harmless.
@@ -258,9 +260,14 @@ fn watch(
     };
     let (mut started, mut period, mut renewals) = (Instant::now(), *deadline, 0);
     loop {
-        let event = wait(
-            deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(started.elapsed())),
-        );
+        let left =
+            deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(started.elapsed()));
+        let event = wait(left.min(steps::SPIN_CHECK_INTERVAL));
+        if event.is_none() && left > steps::SPIN_CHECK_INTERVAL {
+            steps::check_for_spinning();
+            continue;
+        }
+
         let may_renew = event.is_none() && extends && renewals < MAX_RENEWALS;
         if may_renew && HAS_PROGRESSED.swap(false, Ordering::Relaxed) {
             renewals += 1;
@@ -288,7 +295,10 @@ fn watch(
 fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
     let running = RUNNING.load(Ordering::Relaxed);
     let deadline = deadline.unwrap_or_default();
-    let only = matches!(reason, Reason::Unsupported(_) | Reason::Failure(_)).then_some(running);
+    let threads = match reason {
+        Reason::Unsupported(_) | Reason::Failure(_) => Threads::Running,
+        _ => Threads::All,
+    };
     let hint = reason.hint().map(|hint| format!("\n  hint     {hint}")).unwrap_or_default();
     let summary = match reason {
         Reason::Unsupported(what) => format!("not simulated: {what}"),
@@ -309,7 +319,7 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
             format!("after {deadline:?} of real time, the running thread {what}")
         }
     };
-    Halt { summary, stacks: stacks::dump(only) + &hint }
+    Halt { summary, stacks: stacks::dump(threads) + &hint }
 }
 
 fn list_missing_calls(calls: &[(String, String)]) -> Option<Halt> {

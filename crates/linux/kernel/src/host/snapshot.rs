@@ -3,14 +3,15 @@
 //! The thread that has started the simulation freezes it, and forks once for each further case. A
 //! fork has one thread and still shares its parent's shared memory, so it completes itself. It
 //! copies every memory file, orders each program's loader to fork, and maps the copies in place of
-//! the originals. It then restarts every thread from the signal frame in which it was parked. A
+//! the originals. It then restarts every real thread from the signal frame in which it was parked. A
 //! fork dies with its parent, and its programs with their pipe to it.
 
+use super::fibers;
 #[cfg(target_arch = "x86_64")]
 use super::parked::{self, Parked};
 use super::process::MORE;
 use super::simulation::stay_on_this_core;
-use super::threads::{Locked, SIMULATION};
+use super::threads::{Locked, RUNNING, SIMULATION};
 use crate::id::{Ino, ThreadId};
 use crate::os::areas::available_memory;
 use crate::os::child::Frozen;
@@ -183,13 +184,19 @@ impl Paused {
         let (frozen, simulation) = (self.frozen.as_ref().expect("it is prepared"), Locked::new());
         frozen.seal()?;
         INHERITED.fetch_add(frozen.size, Ordering::Relaxed);
+        if fibers::are_on() {
+            let carrier = Parked::new(RUNNING.load(Ordering::Relaxed), Some(simulation.first))?;
+            self.parked.push((self.thread, carrier));
+            return Ok(());
+        }
+
         let threads = simulation.kernel.scheduler.threads.iter().zip(&simulation.threads);
         for (index, (thread, real)) in threads.enumerate() {
             // A thread that is exiting picks its successor first, and can make an offer then.
             let is_alive = matches!(thread.status, Status::Runnable | Status::Blocked);
             let id = if real.id == 0 { thread.host_id } else { real.id };
             if id != 0 && is_alive || index == self.thread {
-                self.parked.push((index, Parked::new(id)?));
+                self.parked.push((index, Parked::new(id, None)?));
             }
         }
         Ok(())
@@ -211,11 +218,15 @@ impl Paused {
                 file.pin_mirror(|| Self::exit_with(STALE));
             }
         }
-        simulation.threads.iter_mut().for_each(|thread| thread.id = 0);
+        // A fiber's id only says that it has started.
+        if !fibers::are_on() {
+            simulation.threads.iter_mut().for_each(|thread| thread.id = 0);
+        }
         for (index, parked) in &self.parked {
             // SAFETY: this is a new fork, and each thread is listed once.
             simulation.threads[*index].id = unsafe { parked.revive() }?;
         }
+        RUNNING.store(simulation.threads[self.thread].id, Ordering::Relaxed);
         // SAFETY: the call only reads the set. Failure is harmless.
         unsafe { libc::sched_setaffinity(0, size_of_val(&all_cores), &raw const all_cores) };
         Ok(())
@@ -280,7 +291,7 @@ mod parked {
     }
 
     impl Parked {
-        pub(super) fn new(_: i32) -> io::Result<Self> {
+        pub(super) fn new(_: i32, _: Option<libc::pthread_t>) -> io::Result<Self> {
             Err(io::ErrorKind::Unsupported.into())
         }
 

@@ -2,7 +2,8 @@
 //!
 //! Capturing a stack allocates nothing, so it does not change the addresses that a program sees.
 
-use super::threads::{InKernel, RUNNING, SIMULATION};
+use super::fibers;
+use super::threads::{InKernel, RUNNING, RealThread, SIMULATION, Simulation};
 use crate::os::raw;
 use crate::os::symbols::{Place, name_first_own};
 use crate::scheduler::{Channel, Status};
@@ -130,9 +131,6 @@ extern "C" fn on_request(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
 
 /// Returns the stack of a real thread.
 fn ask(thread: i32) -> Option<Stack> {
-    if thread == raw::thread_id() {
-        return Some(capture());
-    }
     *lock(&REPLY) = None;
     raw::signal_thread(thread, libc::SIGRTMAX()).then_some(())?;
     (0..5000).find_map(|_| {
@@ -156,19 +154,45 @@ pub(super) fn freeze(thread: i32) {
 /// This changes later heap addresses, so call it only at the end of a run.
 pub fn thread_dump() -> String {
     let _inside = InKernel::enter();
-    dump(None)
+    dump(Threads::Others)
 }
 
-/// Describes the thread with this real id, or all threads.
-pub(super) fn dump(only: Option<i32>) -> String {
+/// The threads that a dump describes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Threads {
+    Running,
+    /// All but the running one, which is the caller.
+    Others,
+    All,
+}
+
+/// Returns the stack of a thread that has started. The running one must have stopped for good.
+fn stack_of(thread: &mut RealThread, is_running: bool) -> Option<Stack> {
+    if !fibers::are_on() {
+        return ask(thread.id);
+    } else if is_running {
+        return ask(RUNNING.load(Ordering::Relaxed));
+    }
+
+    let mut stack = None;
+    // SAFETY: a live fiber that has started and does not run is suspended. The carrier is either
+    // the caller, inside the kernel, or has stopped. Capturing a stack does not panic.
+    thread.fiber = unsafe { thread.fiber.visit(&mut || stack = Some(capture())) };
+    stack
+}
+
+/// Describes some threads. The running one must be the caller, or have stopped for good.
+pub(super) fn dump(which: Threads) -> String {
     let mut text = String::new();
-    let Ok(simulation) = SIMULATION.try_lock() else { return text };
-    let Some(simulation) = simulation.as_ref() else { return text };
-    let (kernel, this) = (&simulation.kernel, raw::thread_id());
-    for (id, (thread, real)) in kernel.scheduler.threads.iter().zip(&simulation.threads).enumerate()
-    {
-        let dead = matches!(thread.status, Status::Ended | Status::Killed);
-        if dead || real.id == 0 || real.id == this || only.is_some_and(|only| only != real.id) {
+    let Ok(mut simulation) = SIMULATION.try_lock() else { return text };
+    let Some(Simulation { kernel, threads, running, .. }) = simulation.as_deref_mut() else {
+        return text;
+    };
+
+    for (id, (thread, real)) in kernel.scheduler.threads.iter().zip(threads).enumerate() {
+        let is_running = id == *running;
+        let is_left_out = which == if is_running { Threads::Others } else { Threads::Running };
+        if matches!(thread.status, Status::Ended | Status::Killed) || real.id == 0 || is_left_out {
             continue;
         }
         let channel = kernel.scheduler.waiters.iter().find(|(_, waiter)| *waiter == id);
@@ -180,12 +204,12 @@ pub(super) fn dump(only: Option<i32>) -> String {
             }
             // The harness's own threads wait outside any system call.
             (Status::Blocked, _, None) => continue,
-            _ if real.id == RUNNING.load(Ordering::Relaxed) => "is running".to_owned(),
+            _ if is_running => "is running".to_owned(),
             _ => "is ready".to_owned(),
         };
         let machine = &kernel.machines[thread.machine.0].name;
         let _ = write!(text, "\n  {machine}, thread {}, {state}", thread.ordinal);
-        let frames = ask(real.id).into_iter().flatten().flat_map(resolve);
+        let frames = stack_of(real, is_running).into_iter().flatten().flat_map(resolve);
         for frame in frames.filter(Frame::is_informative).take(SHOWN_FRAMES) {
             let _ = write!(text, "\n      {}", frame.function);
             if let Some((file, line)) = frame.source.filter(|(file, _)| !file.starts_with("/rustc"))
@@ -199,7 +223,7 @@ pub(super) fn dump(only: Option<i32>) -> String {
             }
         }
     }
-    let all = (0..kernel.scheduler.threads.len()).filter(|_| only.is_none());
+    let all = (0..kernel.scheduler.threads.len()).filter(|_| which != Threads::Running);
     text.extend(all.filter_map(|thread| kernel.describe_task(thread)));
     text
 }

@@ -1,5 +1,7 @@
-//! Runs simulated threads on real ones. The running thread wakes its successor and parks itself.
+//! Runs the simulated threads of this process, one at a time. The running thread switches to its
+//! successor's fiber. Without fibers, it wakes its successor's real thread and parks itself.
 
+use super::fibers::{self, Fiber};
 use super::simulation::{Event, Reason, halt, report};
 use super::stacks::{self, object_at};
 use super::steps;
@@ -19,8 +21,8 @@ use std::time::Duration;
 thread_local! {
     // None of these has a destructor, so they work until the very end of a thread.
     static CURRENT: Cell<ThreadId> = const { Cell::new(0) };
-    /// 1 while this thread's calls are simulated, and 0 while they are real. The real kernel reads
-    /// it too, as the selector of Syscall User Dispatch.
+    /// 1 while this thread's calls are simulated, and 0 while they are real. Without fibers, the
+    /// real kernel reads it too, as the selector of Syscall User Dispatch.
     pub(super) static SELECTOR: AtomicU8 = const { AtomicU8::new(0) };
     /// The machine on which the next thread created by this one will run. `None` means the same
     /// machine as this thread.
@@ -28,7 +30,7 @@ thread_local! {
 }
 
 pub(super) static SIMULATION: Mutex<Option<Box<Simulation>>> = Mutex::new(None);
-/// The real id of the running thread.
+/// The real id of the running thread, which for a fiber is its carrier's.
 pub(super) static RUNNING: AtomicI32 = AtomicI32::new(0);
 /// The real id of a thread that has left the simulation and may not have exited yet.
 static EXITING: AtomicI32 = AtomicI32::new(0);
@@ -38,14 +40,19 @@ pub(super) struct Simulation {
     pub(super) kernel: Kernel,
     /// The real thread behind each simulated one. The entries for programs' threads are unused.
     pub(super) threads: Vec<RealThread>,
+    /// The one that runs, or has run last.
+    pub(super) running: ThreadId,
+    /// The first thread's handle.
+    pub(super) first: pthread_t,
 }
 
 #[derive(Default)]
 pub(super) struct RealThread {
     pub(super) gate: Arc<Gate>,
+    pub(super) fiber: Fiber,
     /// Its handle, until it is joined.
     handle: Option<pthread_t>,
-    /// Its real id, or 0 before it first runs.
+    /// Its real id or its carrier's, or 0 before it first runs.
     pub(super) id: i32,
     /// The system call that it is making.
     pub(super) call: Option<i64>,
@@ -83,6 +90,7 @@ impl Drop for InKernel {
 fn select(value: u8) {
     compiler_fence(Ordering::SeqCst);
     SELECTOR.with(|selector| selector.store(value, Ordering::Relaxed));
+    fibers::select(value);
     compiler_fence(Ordering::SeqCst);
 }
 
@@ -119,23 +127,30 @@ impl Locked {
     /// Runs other threads until this one is scheduled again. Never returns if this thread is
     /// killed.
     pub(super) fn switch(self) -> Self {
-        self.switch_with(Gate::pass)
-    }
-
-    /// Like [`switch`](Self::switch), with the function that passes this thread's gate.
-    pub(super) fn switch_with(self, pass: fn(&Gate)) -> Self {
-        let (simulation, next) = self.pick();
+        let (mut simulation, next) = self.pick();
         if next == current() {
             return simulation;
         }
+
+        if fibers::are_on() {
+            let theirs = simulation.threads[next].fiber;
+            let ours = &raw mut simulation.threads[current()].fiber;
+            drop(simulation);
+            // SAFETY: a `Locked` exists only inside the kernel, and only simulated threads change
+            // that list. `next` is live and does not run, so it is new or suspended.
+            unsafe { fibers::switch(ours, theirs) };
+            return take_turn();
+        }
+
         let theirs = simulation.threads[next].gate.clone();
         let ours = simulation.threads[current()].gate.clone();
         drop(simulation);
         theirs.open();
-        resume(&ours, pass)
+        resume(&ours)
     }
 
     /// Lets other threads run, if this one is due for preemption before or after its call.
+    #[inline]
     pub(super) fn preempt(mut self, after: bool) -> Self {
         let logged = self.kernel.log.len();
         if !self.kernel.preempt(current(), after) {
@@ -204,7 +219,7 @@ impl Locked {
         let gate = self.threads[current()].gate.clone();
         drop(self);
         report(Event::Offer(current()));
-        resume(&gate, Gate::pass)
+        resume(&gate)
     }
 
     /// Blocks this thread until a channel is woken, or until the deadline.
@@ -214,18 +229,27 @@ impl Locked {
     }
 }
 
-/// Waits for this thread's turn.
-fn resume(gate: &Gate, pass: fn(&Gate)) -> Locked {
-    pass(gate);
+/// Parks this real thread until its gate opens.
+fn resume(gate: &Gate) -> Locked {
+    gate.pass();
     // An exiting thread returns its stack and its arena to the C library. Wait for that, or later
     // addresses would depend on a race.
     let exiting = EXITING.swap(0, Ordering::Relaxed);
     while exiting != 0 && raw::signal_thread(exiting, 0) {
         std::thread::yield_now();
     }
+    take_turn()
+}
+
+/// Records that this thread runs now.
+fn take_turn() -> Locked {
     let mut simulation = Locked::new();
+    simulation.running = current();
+
     let thread = &mut simulation.threads[current()];
-    if thread.id == 0 {
+    if fibers::are_on() {
+        thread.id = RUNNING.load(Ordering::Relaxed);
+    } else if thread.id == 0 {
         thread.id = raw::thread_id();
     }
     RUNNING.store(thread.id, Ordering::Relaxed);
@@ -239,7 +263,10 @@ pub(super) fn run_first<T>(mut kernel: Kernel, body: impl FnOnce() -> T) -> T {
     let first = RealThread { id: raw::thread_id(), ..RealThread::default() };
     kernel.scheduler.threads[current()].host_id = first.id;
     RUNNING.store(first.id, Ordering::Relaxed);
-    *Locked::new().0 = Some(Box::new(Simulation { kernel, threads: vec![first] }));
+    // SAFETY: the call has no preconditions.
+    let handle = unsafe { libc::pthread_self() };
+    let simulation = Simulation { kernel, threads: vec![first], running: current(), first: handle };
+    *Locked::new().0 = Some(Box::new(simulation));
     begin(true);
     let result = body();
     select(0);
@@ -248,7 +275,8 @@ pub(super) fn run_first<T>(mut kernel: Kernel, body: impl FnOnce() -> T) -> T {
 
 /// Starts to simulate this thread's calls.
 fn begin(is_first: bool) {
-    if let Err(error) = super::traps::enable_on_this_thread(is_first) {
+    let is_real = is_first || !fibers::are_on();
+    if is_real && let Err(error) = super::traps::enable_on_this_thread(is_first) {
         halt(Locked::new(), Reason::Failure(format!("cannot trap raw system calls: {error}")));
     }
     select(1);
@@ -287,12 +315,15 @@ pub(super) unsafe fn create(
     let gate = simulation.threads[thread].gate.clone();
     let launch = Box::into_raw(Box::new(Launch { thread, gate, routine, argument }));
     // SAFETY: the caller vouches for `handle` and `attributes`, and `run` expects this box.
-    let error = unsafe {
+    let create = || unsafe {
         real!(pthread_create(
             handle => *mut pthread_t, attributes => *const pthread_attr_t, run => Routine,
             launch.cast() => *mut c_void
         ) -> c_int)
     };
+    let (error, fiber) =
+        if fibers::are_on() { fibers::create(thread, create) } else { (create(), None) };
+    simulation.threads[thread].fiber = fiber.unwrap_or_default();
     if error != 0 {
         let error = std::io::Error::from_raw_os_error(error);
         halt(simulation, Reason::Failure(format!("the host cannot create a thread: {error}")));
@@ -301,7 +332,7 @@ pub(super) unsafe fn create(
     let handle = unsafe { *handle };
     simulation.threads[thread].handle = Some(handle);
     let mut clock = 0;
-    // SAFETY: the thread waits at its gate, so its handle is valid, and `clock` is local.
+    // SAFETY: the thread has not had a turn, so its handle is valid, and `clock` is local.
     unsafe { libc::pthread_getcpuclockid(handle, &raw mut clock) };
     // The id of a thread's CPU clock encodes the thread's id.
     simulation.kernel.scheduler.threads[thread].host_id = !(clock >> 3);
@@ -321,7 +352,14 @@ unsafe extern "C-unwind" fn run(launch: *mut c_void) -> *mut c_void {
     // SAFETY: the caller vouches for it. The box is freed only once this thread has its turn.
     let launch = unsafe { Box::from_raw(launch.cast::<Launch>()) };
     CURRENT.set(launch.thread);
-    drop(resume(&launch.gate, Gate::pass).preempt(false));
+    // glibc has made its own calls, which a fiber intercepts.
+    let simulation = if fibers::are_on() {
+        fibers::select(0);
+        take_turn()
+    } else {
+        resume(&launch.gate)
+    };
+    drop(simulation.preempt(false));
     let (routine, argument) = (launch.routine, launch.argument);
     drop(launch);
     finish_in_round(1);
@@ -363,6 +401,14 @@ fn finish() {
     let mut simulation = Locked::new();
     simulation.kernel.end_thread(current());
     let (simulation, next) = simulation.pick();
+
+    if fibers::are_on() {
+        let [ours, theirs] = [current(), next].map(|thread| simulation.threads[thread].fiber);
+        drop(simulation);
+        // SAFETY: this is a destructor in its last round, and `next` is live and does not run.
+        return unsafe { fibers::exit(ours, theirs) };
+    }
+
     let gate = simulation.threads[next].gate.clone();
     EXITING.store(simulation.threads[current()].id, Ordering::Relaxed);
     drop(simulation);

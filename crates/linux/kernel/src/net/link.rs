@@ -3,13 +3,13 @@
 use super::Event;
 use super::tcp::Segment;
 use super::udp::Datagram;
+use crate::excerpts;
 use crate::id::Id;
 use crate::log::{Activity, Message, PacketFault};
 use crate::machine::Purpose;
 use crate::state::{self, Kernel};
 use node::{Rng, mix};
 use std::collections::BTreeMap;
-use wire::preview;
 use world::parts::nanos;
 
 /// The most bytes that are captured in one run, and of one stream.
@@ -140,7 +140,7 @@ impl Kernel {
     }
 
     pub(super) fn schedule_arrival(&mut self, at: u64, packet: Packet) {
-        self.set_timer(at, state::Event::Net(Event::Arrival(packet)));
+        self.set_timer(at, state::Event::Net(Event::Arrival(packet.into())));
     }
 
     /// Delivers the pending loopback packets, and those that they cause.
@@ -206,9 +206,16 @@ impl Kernel {
             if let Some(position) = position.filter(|_| activity == Activity::Send) {
                 self.capture(position, bytes);
             }
-            let text = preview::message(bytes);
-            let text = if position.is_some() { text } else { format!("datagram {text}") };
+
+            let is_datagram = position.is_none();
+            let excerpt = self.excerpts.keep(bytes, is_datagram);
+            let text = match excerpt {
+                Some(_) => String::new(),
+                None => excerpts::describe(bytes, is_datagram),
+            };
+
             let record = self.record(machine, activity, peer, text, bytes);
+            record.excerpt = excerpt;
             let (stream, start) = position.unwrap_or((record.payload, 0));
             let bytes = start..start + bytes.len() as u64;
             (record.message, record.packet) = (Some(Message { stream, bytes }), packet);

@@ -84,21 +84,21 @@ pub(crate) struct Net {
 
 /// What happens when one of the network's timers fires.
 pub(crate) enum Event {
-    Arrival(Packet),
+    Arrival(Box<Packet>),
     /// A TCP socket retransmits, probes a closed window, or ends a lingering state.
     Timeout(usize),
     Keepalive(usize),
     /// The name server replies on a TCP socket.
     NameReply(usize, Vec<u8>),
     /// A TCP socket's connection breaks, some time after a send.
-    Break(usize, ConnectionFault),
+    Break(usize, Box<ConnectionFault>),
     StallEnd,
 }
 
 impl Kernel {
     pub(crate) fn on_net_event(&mut self, event: Event) {
         match event {
-            Event::Arrival(packet) => self.deliver(packet),
+            Event::Arrival(packet) => self.deliver(*packet),
             Event::Timeout(socket) => self.on_tcp_timeout(socket),
             Event::Keepalive(socket) => self.on_keepalive(socket),
             Event::NameReply(socket, reply) => self.send_name_reply(socket, &reply),

@@ -9,6 +9,7 @@ pub(crate) mod fingerprint;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 pub(crate) mod gate;
 pub(crate) mod hidden;
+pub(crate) mod lists;
 pub(crate) mod maps;
 pub(crate) mod memory;
 pub(crate) mod raw;

@@ -103,7 +103,7 @@ pub(crate) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) ->
     }
 }
 
-/// A binary semaphore on a real futex. Each thread waits at its own gate while it is not running.
+/// A binary semaphore on a real futex. A real thread waits at its own gate while it is not running.
 #[derive(Default)]
 pub(crate) struct Gate(AtomicU32);
 
@@ -114,30 +114,20 @@ impl Gate {
 
     pub(crate) fn open(&self) {
         self.0.store(1, Ordering::Release);
-        self.futex(libc::FUTEX_WAKE, 1, None);
+        self.futex(libc::FUTEX_WAKE, 1);
     }
 
     /// Waits until the gate is open, and closes it again.
     pub(crate) fn pass(&self) {
         while self.0.swap(0, Ordering::Acquire) == 0 {
-            self.futex(libc::FUTEX_WAIT, 0, None);
+            self.futex(libc::FUTEX_WAIT, 0);
         }
     }
 
-    /// Like [`pass`](Self::pass), but waits at most this long. Returns whether it has passed.
-    #[cfg(target_arch = "x86_64")]
-    pub(crate) fn pass_within(&self, time: std::time::Duration) -> bool {
-        let time =
-            libc::timespec { tv_sec: time.as_secs() as i64, tv_nsec: time.subsec_nanos().into() };
-        self.futex(libc::FUTEX_WAIT, 0, Some(&time));
-        self.0.swap(0, Ordering::Acquire) != 0
-    }
-
-    fn futex(&self, operation: i32, value: usize, timeout: Option<&libc::timespec>) {
+    fn futex(&self, operation: i32, value: usize) {
         let operation = (operation | libc::FUTEX_PRIVATE_FLAG) as usize;
-        let timeout = timeout.map_or(0, |time| std::ptr::from_ref(time) as usize);
-        let arguments = [self.0.as_ptr() as usize, operation, value, timeout, 0, 0];
-        // SAFETY: a wait or a wake only reads the word and the timeout, which are both borrowed.
+        let arguments = [self.0.as_ptr() as usize, operation, value, 0, 0, 0];
+        // SAFETY: a wait or a wake only reads the word, which is borrowed.
         unsafe { syscall(libc::SYS_futex, arguments) };
     }
 }

@@ -7,6 +7,7 @@
 use super::Call;
 use crate::errno::{Stop, SysResult, fail};
 use crate::id::{Id, Ino, Slot};
+use crate::labels::Label;
 use crate::log::{Activity, without_numbers};
 use crate::scheduler::Channel;
 use crate::state::Event;
@@ -66,6 +67,15 @@ impl Call<'_> {
         kind: Syscall,
         object: impl FnOnce(&Self) -> String,
     ) -> SysResult<()> {
+        self.enter_labeled(kind, |call| Label::Text([verb(kind), &object(call)].join(" ")))
+    }
+
+    /// Like [`enter`](Self::enter), with the whole label of the call's effect.
+    pub(super) fn enter_labeled(
+        &mut self,
+        kind: Syscall,
+        label: impl FnOnce(&mut Self) -> Label,
+    ) -> SysResult<()> {
         let faults = &mut self.progress.faults;
         if faults.entered.replace(kind) != Some(kind) {
             faults.error = None;
@@ -86,19 +96,41 @@ impl Call<'_> {
             });
             self.start_error(kind);
             if Syscall::EFFECTS.contains(&kind) {
-                self.note_effect(|call| [verb(kind), &object(call)].join(" "))?;
+                self.note_effect(label)?;
             }
         }
         self.stop_at(&[Edge::Before])
     }
 
     /// Logs an effect, and counts it against the cues.
-    pub(super) fn note_effect(&mut self, label: impl FnOnce(&Self) -> String) -> SysResult<()> {
+    pub(super) fn note_effect(&mut self, label: impl FnOnce(&mut Self) -> Label) -> SysResult<()> {
         (self.kernel.triggers.at_send, self.kernel.triggers.after_send) = (None, None);
         if !self.kernel.config.logs_effects || self.here == Id::TEST {
             return Ok(());
         }
-        let (label, kernel, mut hold) = (label(self), &mut *self.kernel, None);
+
+        let (mut label, mut is_held) = (label(self), false);
+        if !self.kernel.triggers.cues.is_empty() {
+            let text = self.kernel.write_label(label);
+            is_held = self.count_cues(&text);
+            label = Label::Text(text);
+        }
+
+        let kernel = &mut *self.kernel;
+        let (at, machine) = (kernel.now, self.here);
+        let thread = kernel.scheduler.threads[self.thread].ordinal;
+        let stop = self.progress.faults.stops.last().map(|(_, number)| *number);
+        let epoch = kernel.triggers.epochs.get(&machine).copied().unwrap_or(0);
+        let effect = Effect { at, machine, thread, label, stop, sent: None, epoch };
+        kernel.triggers.effects.push(effect);
+
+        self.progress.restarted |= is_held;
+        if is_held { Err(Stop::Block) } else { Ok(()) }
+    }
+
+    /// Carries out the cues that an effect is the last for. Returns whether they hold the thread.
+    fn count_cues(&mut self, label: &str) -> bool {
+        let (kernel, mut hold) = (&mut *self.kernel, None);
         let name = &kernel.machines[self.here.0].name;
         let is_due = |cue: &mut Cue| {
             let counts = cue.label == label && cue.machine == *name;
@@ -119,25 +151,12 @@ impl Call<'_> {
                 }
             }
         }
-        hold.into_iter().for_each(|delay| kernel.hold(self.thread, delay, &label));
-        let (thread, stop) = (kernel.scheduler.threads[self.thread].ordinal, stops.last());
-        let (at, machine, stop) = (kernel.now, self.here, stop.map(|(_, number)| *number));
-        let epoch = kernel.triggers.epochs.get(&machine).copied().unwrap_or(0);
-        let effect = Effect { at, machine, thread, label, stop, sent: None, epoch };
-        kernel.triggers.effects.push(effect);
-        self.progress.restarted |= hold.is_some();
-        hold.map_or(Ok(()), |_| Err(Stop::Block))
-    }
-
-    /// Returns a text without the secrets in it.
-    pub(super) fn masked(&self, mut text: String) -> String {
-        self.kernel.config.label_mask.into_iter().for_each(|mask| mask(&mut text));
-        text
+        hold.inspect(|delay| kernel.hold(self.thread, *delay, label)).is_some()
     }
 
     /// Describes a file for the label of an effect.
     pub(super) fn file_label(&self, inode: Ino) -> String {
-        without_numbers(&self.masked(self.kernel.fs.describe(inode)))
+        without_numbers(&self.kernel.masked(self.kernel.fs.describe(inode)))
     }
 
     /// Calls [`enter`](Self::enter) if the inode is on the caller's disk, and then fails with the
@@ -148,7 +167,7 @@ impl Call<'_> {
 
     /// Like [`enter_disk`](Self::enter_disk), for a call that changes a name.
     pub(super) fn enter_name(&mut self, kind: Syscall, slot: &Slot) -> SysResult<()> {
-        let path = |call: &Self| call.masked(call.kernel.fs.describe_slot(slot));
+        let path = |call: &Self| call.kernel.masked(call.kernel.fs.describe_slot(slot));
         self.enter_own(kind, slot.directory, |call| without_numbers(&path(call)))
     }
 

@@ -88,6 +88,28 @@ pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     Ok(0)
 }
 
+/// Sets or gets the name of a closure's thread, which may share its real one with others.
+fn name_thread(call: &mut Call<'_>, option: i32, buffer: Addr) -> SysResult {
+    let stored = &mut call.kernel.scheduler.threads[call.thread].name;
+    if option == PR_GET_NAME {
+        call.memory.put(buffer, &stored.ok_or(Stop::Native)?)?;
+        return Ok(0);
+    }
+
+    // Linux cuts a name to 15 bytes.
+    let mut name = [0; 16];
+    for index in 0..name.len() - 1 {
+        call.memory.read(buffer.offset(index), &mut name[index..=index])?;
+        if name[index] == 0 {
+            break;
+        }
+    }
+    *stored = Some(name);
+
+    // A debugger shows the real thread's name.
+    if call.kernel.config.real_threads { Err(Stop::Native) } else { Ok(0) }
+}
+
 /// Handles `prctl`. The table in `flags` has the decision for each option.
 pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: usize) -> SysResult {
     if PRCTL.decide(option)? == Decision::NoEffect {
@@ -101,11 +123,14 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
         call.memory.write(Addr(argument), &vector[..extra.min(vector.len())])?;
         return Ok(vector.len());
     }
+    if matches!(option, PR_SET_NAME | PR_GET_NAME) {
+        return name_thread(call, option, Addr(argument));
+    }
     let put = |call: &Call<'_>, value: i32| call.memory.put(Addr(argument), &value);
     let (resources, attributes) =
         (*call.resources(), &mut call.kernel.scheduler.threads[call.thread].attributes);
     match (option, argument) {
-        (PR_SET_NAME | PR_GET_NAME | PR_SET_VMA | PR_GET_AUXV, _) => return Err(Stop::Native),
+        (PR_SET_VMA | PR_GET_AUXV, _) => return Err(Stop::Native),
         (PR_GET_TIMERSLACK, _) => return Ok(attributes.timer_slack),
         (PR_SET_TIMERSLACK, 0) if call.kernel.config.growing_slack => {
             attributes.timer_slack = DEFAULT_SLACK;

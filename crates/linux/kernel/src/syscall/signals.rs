@@ -4,6 +4,7 @@ use super::program::interrupts;
 use super::{Call, process};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::Addr;
+use crate::program::signals::SignalStack;
 use crate::signal::{Action, FIRST_REAL_TIME, MAX_SIGNAL, bit, is_ignored_by_default};
 
 /// Fails with `EINVAL` unless `len` is the size of the kernel's `sigset_t`.
@@ -19,6 +20,30 @@ pub(super) fn read_action(call: &Call<'_>, signal: i32, new: Addr) -> SysResult<
         return fail(libc::EINVAL);
     }
     Ok(new)
+}
+
+/// Checks the arguments of `sigaltstack`, and returns the thread's new stack.
+pub(super) fn next_signal_stack(new: SignalStack) -> SysResult<SignalStack> {
+    const MIN_LEN: usize = 2048;
+    const SS_AUTODISARM: i32 = 1 << 31;
+
+    match new {
+        SignalStack { flags: libc::SS_DISABLE, .. } => Ok(SignalStack::DISABLED),
+        _ if new.flags & SS_AUTODISARM != 0 => unsupported("SS_AUTODISARM"),
+        _ if new.flags & !libc::SS_ONSTACK != 0 => fail(libc::EINVAL),
+        _ if new.len < MIN_LEN => fail(libc::ENOMEM),
+        _ => Ok(SignalStack { flags: 0, padding: 0, ..new }),
+    }
+}
+
+/// Only stores the stack, because a closure's handlers run on its usual one.
+pub(super) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResult {
+    let new = call.memory.get_optional(new)?.map(next_signal_stack).transpose()?;
+    let stack = &mut call.kernel.scheduler.threads[call.thread].signal_stack;
+    let previous = std::mem::replace(stack, new.unwrap_or(*stack));
+
+    call.memory.put_optional(old, &previous)?;
+    Ok(0)
 }
 
 pub(super) fn sigaction(

@@ -353,7 +353,7 @@ table! {
     SYS_rt_sigprocmask => signals::sigprocmask,
     SYS_kill => signals::kill | program::kill,
     SYS_tgkill => signals::tgkill | program::tgkill,
-    SYS_sigaltstack => native | program::sigaltstack,
+    SYS_sigaltstack => signals::sigaltstack | program::sigaltstack,
     SYS_rt_sigsuspend => refuse | program::pause,
     SYS_rt_sigtimedwait => refuse | program::sigtimedwait,
     SYS_rt_sigpending => refuse | program::sigpending,

@@ -211,11 +211,7 @@ pub(super) fn find_timer_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
 
 pub(super) fn read(call: &mut Call<'_>, id: i32) -> SysResult<u64> {
     let clock = find_clock(call, id)?;
-    if call.here != Id::TEST {
-        call.kernel.uses.wall |= clock == Clock::Wall;
-        call.kernel.uses.clock |= clock == Clock::Monotonic;
-    }
-    Ok(call.kernel.read_clock(call.here, clock))
+    Ok(call.kernel.use_clock(call.here, clock))
 }
 
 pub(super) fn clock_gettime(call: &mut Call<'_>, clock: i32, time: Addr) -> SysResult {

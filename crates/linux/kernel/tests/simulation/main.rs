@@ -8,6 +8,7 @@ mod durability;
 #[path = "../common/isolation.rs"]
 mod isolation;
 mod network;
+mod switching;
 
 use kernel::{Config, Halt, Id, Preemption, Schedule, control};
 use std::net::Ipv4Addr;

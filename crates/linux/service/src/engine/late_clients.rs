@@ -11,7 +11,8 @@
 use super::processes::{Processes, ask, hash};
 use crate::job::Job;
 use crate::protocol::{Attempt, Course, Ran, Request, Shown};
-use crate::scenario::{ServiceCase, starts};
+use crate::scenario::starts;
+use crate::scenario::text::parse_case;
 use process_pool::Pool;
 use process_pool::test_program::TestProgram;
 use std::process::Stdio;
@@ -73,7 +74,7 @@ pub(super) fn are_needed(name: &str, job: &Job) -> Result<bool, String> {
 
 /// Hashes all that a shared start depends on: the case's prefix, and each client's number of calls.
 fn start_key(request: &Request) -> Option<u64> {
-    let case: ServiceCase = toml::from_str(&request.case).ok()?;
+    let case = parse_case(&request.case).ok()?;
     let prefix = starts::prefix(&case)?;
 
     // The scheduler ignores the case's calls, and gives each client the largest number.

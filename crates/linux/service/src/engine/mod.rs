@@ -19,6 +19,7 @@ use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
 use crate::scenario::event::RunData;
+use crate::scenario::text::parse_case;
 use crate::scenario::{AnyService, FirstRun};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
@@ -431,7 +432,7 @@ impl Engine for Processes {
         }
         let unchecked = (is_story && !self.limits.loud).then(|| self.why_vacuous(case, &ran));
         let mut run = Traced { unchecked: unchecked.flatten(), ..ran.into_traced() };
-        if is_story && let Ok(case) = toml::from_str(case) {
+        if is_story && let Ok(case) = parse_case(case) {
             run.drift.splice(..0, anchors::lost_anchors(&case, &run));
             run.witnesses = anchors::witnesses(&case, &run);
         }

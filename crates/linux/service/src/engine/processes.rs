@@ -18,6 +18,7 @@ use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use crate::scenario::config::{Settings, Start};
+use crate::scenario::text::parse_case;
 use crate::scenario::{ServiceCase, scenes, starts, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
@@ -314,7 +315,7 @@ impl Processes {
 
     /// Parses a case, if other cases can use its snapshots.
     pub(super) fn with_start(&self, case: &str) -> Option<ServiceCase> {
-        toml::from_str(Some(case).filter(|_| self.allows_snapshots())?)
+        parse_case(Some(case).filter(|_| self.allows_snapshots())?)
             .ok()
             .filter(|case| starts::of(case).is_some())
     }
@@ -346,7 +347,7 @@ impl Processes {
         {
             return None;
         }
-        let seed = toml::from_str::<ServiceCase>(&cold.case).ok()?.seed;
+        let seed = parse_case(&cold.case).ok()?.seed;
         self.disable(format!(
             "a run of seed {seed} from a snapshot differed from its cold run. The test went on \
              without snapshots. Unless its Rust code depends on heap addresses, this is a bug in \
@@ -400,7 +401,7 @@ impl Processes {
     }
 
     pub(super) fn run(&self, request: Request) -> Ran {
-        let case = self.options.has_sweep.then(|| toml::from_str(&request.case).ok()).flatten();
+        let case = self.options.has_sweep.then(|| parse_case(&request.case).ok()).flatten();
         let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
             Some((judge, case)) => self.run_judged(judge, &request, case),
             None => self.check_recovery(&request, self.run_once(request.clone())),

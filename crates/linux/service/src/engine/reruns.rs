@@ -18,6 +18,7 @@ use crate::kinds::ALL_KINDS;
 use crate::options::ClientKind;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
 use crate::scenario::config::{Config, Settings};
+use crate::scenario::text::parse_case;
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{ServiceCase, faults, scenes, starts};
 use checkers::Verdict;
@@ -213,7 +214,7 @@ impl Processes {
 
     /// Returns why a run that holds has checked nothing, if so. Implements `Traced::unchecked`.
     pub(super) fn why_vacuous(&self, text: &str, ran: &Ran) -> Option<String> {
-        let case: ServiceCase = toml::from_str(text).ok()?;
+        let case = parse_case(text).ok()?;
         let request = self.request(text, Course::Planned, Detail::Outcome);
         let (operations, _) = ran.outcome.operations;
         if !ran.outcome.verdict.holds() || operations == 0 {
@@ -294,7 +295,7 @@ fn request_without(request: &Request, mut case: ServiceCase, omitted: Faults) ->
 
 /// Returns a request's case, with the calls and faults that the scheduler has chosen.
 pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
-    let mut case: ServiceCase = toml::from_str(&request.case).ok()?;
+    let mut case = parse_case(&request.case).ok()?;
     if let Some(scheduled) = ran.scheduled.clone() {
         // A scheduled call names its operation by an index into the planned calls.
         let call = |Call { id, at, client, to, op }: Call<usize>| {

@@ -37,7 +37,7 @@ mod story;
 
 pub(crate) use images::{export_images, image_inputs, import_images};
 pub use kernel::exit;
-pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs, stepping_gap};
+pub(crate) use kernel::{IS_OPTIMIZED, disable_aslr, fork_each, gaps, hide_outputs, stepping_gap};
 pub(crate) use machines::jobs::exec_here;
 pub(crate) use machines::setup::{
     disk_hashes, export_disks, import_disks, join_disks, map_disks, store_disks,

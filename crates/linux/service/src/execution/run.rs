@@ -230,7 +230,14 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         let evidence = shared.state().take_evidence();
         shared.state().keep_disk(None);
         shared.state().trace.captured = control::take_captured();
-        let (lookups, effects) = (control::lookups(), control::effects());
+
+        // The run is over, so what is allocated from here on may depend on the detail.
+        let (lookups, mut effects) = (control::lookups(), Vec::new());
+        if order.lock().job.detail != Detail::Outcome {
+            effects = control::effects();
+            let trace = &mut shared.state().trace;
+            trace.describe_messages(&control::take_excerpts());
+        }
         if sources && outcome.verdict.is_violated() && shared.state().settings().solo {
             shared.state().keep_test_files();
         }
@@ -344,6 +351,10 @@ fn configure(
         deadline: *deadline,
         backtraces: *detail == Detail::Sources,
         snapshots: snapshots.is_some(),
+        // Only a run under a debugger has no deadline.
+        real_threads: deadline.is_none(),
+        // A system's masks grow during its run, and its programs cost far more than the texts.
+        defers_texts: !options.client_kind.is_system() && settings.follows(Rule::DeferredTexts),
         logs_effects: true,
         logs_locked_reads: options.requests.is_some() && settings.revision >= 4,
         echo: shown.echo,

@@ -14,6 +14,7 @@ pub(crate) mod solo_cases;
 mod spared;
 pub(crate) mod starts;
 pub mod sweep;
+pub(crate) mod text;
 pub(crate) mod timing;
 pub(crate) mod tours;
 pub(crate) mod vary;
@@ -343,7 +344,9 @@ impl Scenario for Service {
     }
 
     fn text_for_engine(&self, case: &ServiceCase) -> Option<String> {
-        toml::to_string(case).ok()
+        // The engine of `[requests]` writes variants of a system's case, and compares their texts.
+        let json = (!self.options.client_kind.is_system()).then(|| text::to_json(case));
+        json.flatten().or_else(|| toml::to_string(case).ok())
     }
 
     fn has_sequence(&self) -> bool {

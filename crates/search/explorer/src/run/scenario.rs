@@ -248,8 +248,8 @@ pub trait Scenario: Send + Sync + 'static {
         true
     }
 
-    /// Writes a case as TOML for the scenario's own engine, which knows its types. That is much
-    /// quicker than writing a case file, each of whose values must be read back.
+    /// Writes a case for the scenario's own engine, which knows its types. That is much quicker
+    /// than writing a case file, each of whose values must be read back.
     #[doc(hidden)]
     fn text_for_engine(&self, _case: &CaseFor<Self>) -> Option<String> {
         None

@@ -6,6 +6,7 @@ use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp};
 use crate::generate::seeds::campaign_of;
 use crate::generate::{Choices, SeededChoices, unfitted_ops};
+use std::collections::BTreeMap;
 
 /// The features of an operation that can be inferred from its `Debug` text.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -48,6 +49,35 @@ pub(super) struct Pool {
     variants: Vec<(u64, usize)>,
     /// The variant of each operation that looks like a read. A variant can appear more than once.
     reads: Vec<u64>,
+    /// The positions in `ops` of each class, in order.
+    classes: BTreeMap<Class, Vec<usize>>,
+}
+
+/// A set of a pool's operations: those of one variant, or of any, that have such a key.
+type Class = (Option<u64>, Keyed);
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Keyed {
+    Any,
+    With(Option<u64>),
+}
+
+/// The operations of a pool that a case has not taken yet.
+struct Stock<'a> {
+    pool: &'a Pool,
+    taken: Vec<bool>,
+}
+
+impl Stock<'_> {
+    /// Returns the first free operation in any of these classes, from `start` on and wrapping around.
+    fn next(&self, start: usize, classes: &[Class]) -> Option<usize> {
+        let first_free = |class: &Class| {
+            let members = self.pool.classes.get(class)?;
+            let (before, after) = members.split_at(members.partition_point(|at| *at < start));
+            after.iter().chain(before).copied().find(|at| !self.taken[*at])
+        };
+        classes.iter().filter_map(first_free).min_by_key(|at| (*at < start, *at))
+    }
 }
 
 /// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
@@ -80,7 +110,17 @@ impl Pool {
         let variants = variants.chunk_by(PartialEq::eq).map(|same| (same[0], same.len())).collect();
         let fewest = all().map(|traits| traits.values).min();
         let reads = all().filter(|traits| Some(traits.values) == fewest);
-        Self { variants, reads: reads.map(|traits| traits.variant).collect(), ops }
+        let reads = reads.map(|traits| traits.variant).collect();
+
+        let mut classes = BTreeMap::<Class, Vec<usize>>::new();
+        for (at, traits) in all().enumerate() {
+            for variant in [None, Some(traits.variant)] {
+                for keyed in [Keyed::Any, Keyed::With(traits.key)] {
+                    classes.entry((variant, keyed)).or_default().push(at);
+                }
+            }
+        }
+        Self { ops, variants, reads, classes }
     }
 
     /// Selects `count` operations. They usually share one key, and are often limited to a few
@@ -152,18 +192,17 @@ impl Pool {
         c: &mut SeededChoices,
     ) -> Vec<AnyOp> {
         let size = self.ops.len();
-        let (mut taken, mut key) = (vec![false; size], None);
-        let take = |variant: &Option<u64>| {
+        let (mut stock, mut key) = (Stock { pool: self, taken: vec![false; size] }, None);
+        let take = |&variant: &Option<u64>| {
             let start = c.below(size as u64) as usize;
-            let free = || (start..size).chain(0..start).filter(|at| !taken[*at]);
-            let has_variant =
-                |at: &usize| variant.is_none_or(|variant| self.ops[*at].1.variant == variant);
-            let has_key = |at: &usize| key.zip(self.ops[*at].1.key).is_none_or(|(a, b)| a == b);
-            let at = (free().filter(has_variant).find(has_key))
-                .or_else(|| free().find(has_variant))
-                .or_else(|| free().next())?;
+            // An operation without a key fits any.
+            let fitting = [(variant, Keyed::With(key)), (variant, Keyed::With(None))];
+            let at = (key.and_then(|_| stock.next(start, &fitting)))
+                .or_else(|| stock.next(start, &[(variant, Keyed::Any)]))
+                .or_else(|| stock.next(start, &[(None, Keyed::Any)]))?;
+
             let (mut op, traits) = self.ops[at].clone();
-            (taken[at], key) = (true, key.or(traits.key).filter(|_| one_key));
+            (stock.taken[at], key) = (true, key.or(traits.key).filter(|_| one_key));
             space.scenario.fit(&mut op, nodes);
             Some(op)
         };

@@ -12,6 +12,8 @@
 
 mod spins;
 
+pub(super) use spins::{SPIN_CHECK_INTERVAL, check_for_spinning};
+
 use super::stacks;
 use super::threads::{InKernel, Locked, current};
 use crate::os::child::{Instruction, Opcode};
@@ -48,6 +50,7 @@ thread_local! {
 
 /// Installs the handlers, unless this process cannot be stepped.
 pub(super) fn prepare() {
+    spins::reset();
     OWN_CODE.get_or_init(|| {
         let code = steppable_code().ok()?;
         // SAFETY: only the trap flag raises the signal, and the handler stops only at safe places.
@@ -247,7 +250,7 @@ fn step(inside: &InKernel, context: &ucontext_t) -> bool {
     {
         stacks::remember(kernel, logged);
         stacks::remember_stop(kernel);
-        simulation = simulation.switch_with(spins::wait);
+        simulation = spins::switch(simulation);
     }
 
     continue_stretch(&mut simulation);

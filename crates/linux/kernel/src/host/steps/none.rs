@@ -2,6 +2,11 @@
 
 use super::threads::Locked;
 use libc::ucontext_t;
+use std::time::Duration;
+
+pub(super) const SPIN_CHECK_INTERVAL: Duration = Duration::MAX;
+
+pub(super) fn check_for_spinning() {}
 
 pub(super) fn prepare() {}
 

@@ -1,22 +1,22 @@
 //! Detects a closure's thread that spins on a lock whose owner has stopped between instructions.
 //!
-//! While it waits for its turn, the stopped thread interrupts the running one now and then. That
+//! While a stopped thread waits for its turn, the running one is interrupted now and then. That
 //! thread is single-stepped, and it spins if its registers go through the same values lap after
 //! lap. It then sleeps, so that the owner can run. Such a loop changes nothing, so the run does not
 //! depend on where the interrupt has found it.
 
 use super::{MODE, Mode, is_own_code, set_trap_flag};
-use crate::host::threads::{InKernel, RUNNING, current};
-use crate::os::is_out_of_time;
-use crate::os::raw::{self, Gate};
+use crate::host::threads::{InKernel, Locked, RUNNING, current};
+use crate::os::raw;
 use libc::{REG_EFL, REG_RIP, c_int, c_void, siginfo_t, ucontext_t};
 use node::mix;
 use std::cell::Cell;
+use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The real time before the first interrupt. A check costs up to a fifth of that.
-const PATIENCE: Duration = Duration::from_millis(20);
+/// The real time between two interrupts. A check costs up to a fifth of that.
+pub(in crate::host) const SPIN_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// The length of the longest lap that is recognized, in instructions.
 const LONGEST_LAP: u32 = 1000;
 /// The equal laps, and the instructions in them, that prove a spin. A loop that counts in memory
@@ -37,6 +37,9 @@ struct Check {
     steps: u32,
 }
 
+/// The number of threads that have stopped between instructions, and wait for their turn.
+static STOPPED: AtomicUsize = AtomicUsize::new(0);
+
 thread_local! {
     static CHECK: Cell<Option<Check>> = const { Cell::new(None) };
 }
@@ -46,23 +49,36 @@ fn signal() -> c_int {
 }
 
 pub(super) fn prepare() {
-    // SAFETY: only `wait` sends the signal, and the handler takes no lock and does not allocate.
+    // SAFETY: only `check_for_spinning` sends the signal, and the handler takes no lock and does
+    // not allocate.
     unsafe { raw::install(signal(), on_interrupt, libc::SA_RESTART) };
 }
 
-/// Waits at a gate, and interrupts the running thread meanwhile.
-pub(super) fn wait(gate: &Gate) {
-    while !gate.pass_within(PATIENCE) {
-        if is_out_of_time() {
-            return gate.pass();
-        }
+/// Forgets the stopped threads of an earlier simulation.
+pub(super) fn reset() {
+    STOPPED.store(0, Relaxed);
+}
+
+/// Lets other threads run while this one is stopped between instructions.
+pub(super) fn switch(simulation: Locked) -> Locked {
+    STOPPED.fetch_add(1, Relaxed);
+    let simulation = simulation.switch();
+    STOPPED.fetch_sub(1, Relaxed);
+    simulation
+}
+
+/// Interrupts the running thread, if it may be waiting for a stopped one. The thread that watches
+/// the simulation calls this.
+pub(in crate::host) fn check_for_spinning() {
+    if STOPPED.load(Relaxed) > 0 {
         raw::signal_thread(RUNNING.load(Relaxed), signal());
     }
 }
 
 /// Ends this thread's check, because it has made a call.
 pub(super) fn forget() {
-    CHECK.set(None);
+    // `LocalKey::set` would copy a whole `Check`, at every system call.
+    CHECK.with(|check| check.set(None));
 }
 
 /// Begins a check, unless the thread is in the kernel or in a stretch, which has a limit.
@@ -90,7 +106,7 @@ pub(super) fn step(inside: &InKernel, context: &ucontext_t) -> bool {
     if is_spinning && is_own_code(context.uc_mcontext.gregs[REG_RIP as usize] as u64) {
         let mut simulation = inside.lock();
         simulation.kernel.set_aside(current(), SLEEP);
-        drop(simulation.switch_with(wait));
+        drop(switch(simulation));
         return false;
     }
 

@@ -19,18 +19,20 @@ mod seccomp;
 mod vdso;
 
 use super::entry::system_call;
-use super::steps;
 use super::threads::{InKernel, SELECTOR, current};
+use super::{fibers, steps};
 use crate::os::raw::{self, PR_SET_SYSCALL_USER_DISPATCH};
 use libc::{c_int, c_void, siginfo_t, ucontext_t};
 use std::io;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 /// The `si_code` of a call that Syscall User Dispatch has caught.
 const SYS_USER_DISPATCH: c_int = 2;
 /// The length of glibc's signal trampoline, up to and including the address after its `syscall`.
 const TRAMPOLINE_LEN: usize = 10;
+/// Room for the largest signal frame, which has the registers of AMX, and for unoptimized handlers.
+const SIGNAL_STACK_LEN: usize = 128 << 10;
 
 /// Whether traps are enabled for the current simulation.
 static ENABLED: AtomicBool = AtomicBool::new(false);
@@ -106,12 +108,14 @@ fn install_handlers() -> Installed {
 /// Enables traps on this thread. New threads do not inherit Syscall User Dispatch, but they do
 /// inherit the seccomp filter from the simulation's first thread.
 pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
+    use_signal_stack();
     let Some(installed) = INSTALLED.get() else { return Ok(()) };
     if !are_enabled() {
         return Ok(());
     }
 
-    let selector = SELECTOR.with(|selector| selector.as_ptr()) as usize;
+    let own = SELECTOR.with(|selector| selector.as_ptr().cast_const());
+    let selector = if fibers::are_on() { fibers::selector() } else { own } as usize;
     let start = installed.trampoline;
 
     // SAFETY: the selector lives as long as this thread, and is always 0 or 1. The handlers for
@@ -135,6 +139,17 @@ pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
     if result < 0 { Err(io::Error::from_raw_os_error(-result as i32)) } else { Ok(()) }
 }
 
+/// Gives this thread a stack for `SIGSEGV`, on which std can report that the usual one is full.
+/// Those that the code under test installs are only simulated.
+fn use_signal_stack() {
+    static STACK: [AtomicU8; SIGNAL_STACK_LEN] = [const { AtomicU8::new(0) }; SIGNAL_STACK_LEN];
+    let stack = [STACK.as_ptr() as usize, 0, SIGNAL_STACK_LEN];
+
+    // SAFETY: the array is a `stack_t`. All simulated threads can share that memory, because one
+    // runs at a time, and none is switched while it handles that signal.
+    unsafe { raw::syscall(libc::SYS_sigaltstack, [stack.as_ptr() as usize, 0, 0, 0, 0, 0]) };
+}
+
 /// Handles `SIGSYS`: simulates a call of the code under test, or forwards one of the harness.
 ///
 /// # Safety
@@ -146,7 +161,8 @@ unsafe extern "C" fn on_syscall(_: c_int, info: *mut siginfo_t, context: *mut c_
     // SAFETY: the context is valid during the handler, and the original `info` is not read again.
     let context = unsafe { &mut *context.cast::<ucontext_t>() };
 
-    // This is `None` if the thread's calls are real at the moment. Only seccomp traps those.
+    // This is `None` if the thread's calls are real at the moment. Only seccomp traps those, and a
+    // fiber while it starts or ends.
     let inside = InKernel::enter();
     if info.si_code != SYS_USER_DISPATCH && !seccomp::has_raised(&info) {
         // Another seccomp filter has refused a call, which is fatal by default.
@@ -155,7 +171,12 @@ unsafe extern "C" fn on_syscall(_: c_int, info: *mut siginfo_t, context: *mut c_
 
     let (number, arguments) = cpu::call(context);
     let Some(inside) = inside else {
-        // SAFETY: this thread was about to make this very call on Linux.
+        if fibers::are_on() {
+            // SAFETY: this thread was about to make this very call on Linux.
+            let result = unsafe { fibers::intercept(context, number, arguments) };
+            return cpu::set_result(context, result);
+        }
+        // SAFETY: as above.
         return unsafe { seccomp::forward(context) };
     };
 

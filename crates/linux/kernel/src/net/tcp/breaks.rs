@@ -129,7 +129,7 @@ impl Kernel {
             }
             Some(Response::Stall(stall)) => self.begin_stall(id, stall),
             Some(Response::BreakLater(delay, fault)) => {
-                let event = state::Event::Net(Event::Break(id, fault));
+                let event = state::Event::Net(Event::Break(id, fault.into()));
                 self.set_timer(self.now.saturating_add(delay), event);
             }
             _ => {}

@@ -6,6 +6,7 @@ use crate::disk::{Mark, PAGE, Rule, Write};
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::fs::{Body, Device};
 use crate::id::{FileId, Ino};
+use crate::labels::Label;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
 use crate::os::files::{read_input, write_log};
@@ -157,7 +158,7 @@ pub(super) fn read_at(
     let is_effect =
         call.kernel.config.logs_locked_reads && call.kernel.fs.locks.is_shared(opened.inode);
     if is_effect && !call.progress.restarted {
-        call.note_effect(|call| format!("read {}", call.file_label(opened.inode)))?;
+        call.note_effect(|call| Label::Text(format!("read {}", call.file_label(opened.inode))))?;
     }
     call.enter_disk(Syscall::Read, opened.inode)?;
     call.kernel.fs.note_sighting(call.here, opened.inode, true);

@@ -30,19 +30,13 @@ pub(crate) fn sigreturn(call: &mut Call<'_>) -> SysResult {
 }
 
 pub(crate) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResult {
-    const MIN_LEN: usize = 2048;
-    const SS_AUTODISARM: i32 = 1 << 31;
     let new: Option<SignalStack> = call.memory.get_optional(new)?;
     let task = call.task();
     let (previous, pointer) = (task.signal_stack, task.registers.address(Register::Rsp));
     task.signal_stack = match new {
         None => previous,
         Some(_) if previous.holds(pointer) => return fail(libc::EPERM),
-        Some(SignalStack { flags: libc::SS_DISABLE, .. }) => SignalStack::DISABLED,
-        Some(new) if new.flags & SS_AUTODISARM != 0 => return unsupported("SS_AUTODISARM"),
-        Some(new) if new.flags & !libc::SS_ONSTACK != 0 => return fail(libc::EINVAL),
-        Some(new) if new.len < MIN_LEN => return fail(libc::ENOMEM),
-        Some(new) => SignalStack { flags: 0, padding: 0, ..new },
+        Some(new) => signals::next_signal_stack(new)?,
     };
     call.memory.put_optional(old, &previous.seen_from(pointer))?;
     Ok(0)

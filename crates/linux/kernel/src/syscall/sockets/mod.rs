@@ -18,6 +18,7 @@ use super::special::FdPair;
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::{FileId, Pid, local_pid};
+use crate::labels::Label;
 use crate::memory::{Addr, Plain, plain};
 use crate::net::Socket;
 use crate::state::Kernel;
@@ -158,7 +159,7 @@ pub(super) fn listen(call: &mut Call<'_>, fd: i32, backlog: i32) -> SysResult {
     with_socket(call, fd, |call, open| {
         call.kernel.listen(open.socket, backlog)?;
         if matches!(open.socket, Socket::Tcp(_)) && !call.progress.restarted {
-            call.note_effect(|_| "listen".to_owned())?;
+            call.note_effect(|_| Label::Text("listen".to_owned()))?;
         }
         Ok(0)
     })

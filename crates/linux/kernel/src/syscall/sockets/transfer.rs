@@ -4,8 +4,8 @@ use super::address::{self, Purpose};
 use super::control::{self, Writer};
 use super::{Open, netlink, with_socket};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::id::FileId;
-use crate::log::leading_words;
+use crate::id::{FileId, Id};
+use crate::labels::{Destination, LABELED_LEN, Label};
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
 use crate::net::options::{DEFAULT_BUFFER, Opt};
 use crate::net::{Address, Ancillary, Read, Socket};
@@ -14,7 +14,6 @@ use crate::syscall::Call;
 use crate::syscall::io::{WOULD_BLOCK, Wait, write_all};
 use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 use std::mem::offset_of;
-use wire::preview::{self, Rules};
 use world::parts::Syscall;
 
 plain! {
@@ -98,24 +97,25 @@ fn fast_open(call: &mut Call<'_>, open: Open, to: &Address, wait: Wait) -> SysRe
     }
 }
 
-/// Describes a send for the label of its effect: its first words, and its destination.
-fn send_label(call: &Call<'_>, open: Open, payload: Payload<'_>, to: Option<&Address>) -> String {
-    let start = payload.take(64).unwrap_or_default();
-    let rules = if call.kernel.config.is_old_case { Rules::Older } else { Rules::Current };
-    let words = leading_words(&call.masked(preview::message_by(rules, &start)));
-    // A word by itself is masked even if it is only a short piece of a secret.
-    let words: Vec<_> = words.split(' ').map(|word| call.masked(word.to_owned())).collect();
-    let words = words.join(" ");
+/// Returns the label of a send's effect.
+fn send_label(
+    call: &mut Call<'_>,
+    open: Open,
+    payload: Payload<'_>,
+    to: Option<&Address>,
+) -> Label {
     let peer = match to.cloned().or_else(|| call.kernel.net.peer_address(open.socket).ok()) {
         Some(Address::Inet(address)) => Some(address.ip().to_canonical()),
         _ => None,
     };
-    let name = match call.kernel.machines.iter().find(|machine| Some(machine.ip.into()) == peer) {
-        Some(machine) => &machine.name,
-        None if peer.is_some_and(|ip| ip.is_loopback()) => "localhost",
-        None => "elsewhere",
+    let machine = call.kernel.machines.iter().position(|machine| Some(machine.ip.into()) == peer);
+    let destination = match machine {
+        Some(index) => Destination::Machine(Id(index)),
+        None if peer.is_some_and(|ip| ip.is_loopback()) => Destination::Localhost,
+        None => Destination::Elsewhere,
     };
-    if words.is_empty() { format!("to {name}") } else { format!("{words:?} to {name}") }
+
+    call.kernel.label_send(&payload.take(LABELED_LEN).unwrap_or_default(), destination)
 }
 
 fn send(
@@ -137,7 +137,7 @@ fn send(
         }
         Socket::Unix(_) => {}
         Socket::Tcp(_) | Socket::Udp(_) => {
-            call.enter(Syscall::Send, |call| send_label(call, open, payload, to.as_ref()))?;
+            call.enter_labeled(Syscall::Send, |call| send_label(call, open, payload, to.as_ref()))?;
         }
     }
     let wait = with_flags(open.sending, flags);

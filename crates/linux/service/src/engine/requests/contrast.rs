@@ -7,6 +7,7 @@
 use crate::engine::processes::{Processes, ask};
 use crate::engine::reruns::control_request;
 use crate::protocol::{Detail, Ran};
+use crate::scenario::text::parse_case;
 use explorer::engine::Exchange;
 use history::requests::{Entry, Serial};
 use std::collections::BTreeMap;
@@ -47,7 +48,7 @@ impl Processes {
     fn decode_serial_run(&self, case: &str, order: Vec<usize>) -> Option<Ran> {
         let wait = Some(self.options.requests?.wait);
         let idle = self.idle_request(case)?;
-        let mut request = control_request(&idle, toml::from_str(&idle.case).ok()?);
+        let mut request = control_request(&idle, parse_case(&idle.case).ok()?);
         request.attempt.serial = Some(Serial { order, wait, late: None, variant: 0 });
         request.detail = Detail::Sources;
 

@@ -15,6 +15,7 @@
 use super::judging::Ruling;
 use crate::engine::processes::{Processes, hash};
 use crate::protocol::{Course, Detail};
+use crate::scenario::text::parse_case;
 use crate::scenario::{ServiceCase, anchors, config, scenes, sweep};
 use checkers::{Anomaly, Verdict, difference};
 use explorer::shrink::edit::drop_call;
@@ -114,7 +115,7 @@ impl Processes {
 
     /// Returns a finding with its stand-in in place of its case, if it has one.
     pub(super) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
-        let case = toml::from_str(&finding.case).ok().filter(|case| !sweep::has(case))?;
+        let case = parse_case(&finding.case).ok().filter(|case| !sweep::has(case))?;
         let case = self.stand_in(&self.reduce(self.failure_of(case)?))?.case;
         let text = toml::to_string(&case).ok()?;
 

@@ -11,6 +11,7 @@ use crate::execution::mask_credentials;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
 use crate::scenario::config::Settings;
 use crate::scenario::sweep::{self, Insight};
+use crate::scenario::text::parse_case;
 use crate::scenario::{Service, ServiceCase, scenes};
 use checkers::difference::with_earlier;
 use checkers::{Anomaly, Verdict};
@@ -248,7 +249,7 @@ impl Processes {
     /// Returns the request from which a case's serial runs derive.
     pub(super) fn idle_request(&self, case: &str) -> Option<Request> {
         let request = self.warm_request(case, Detail::Outcome);
-        Some(CaseRuns::new(self, request, &toml::from_str(case).ok()?).idle_request)
+        Some(CaseRuns::new(self, request, &parse_case(case).ok()?).idle_request)
     }
 
     /// Makes a patient run, unless it was one of the last few. Naming, shrinking and the story all

@@ -24,9 +24,17 @@ impl State {
     }
 
     fn watch_failover(&mut self, id: u32, is_answered: bool) -> Option<()> {
-        let call = self.case.as_ref()?.calls.iter().find(|call| call.id == id)?;
+        let nodes = (0..self.machines.len() as u16).map(NodeId);
+        let out = Vec::from_iter(nodes.filter(|node| self.is_out(*node)));
+
+        // A drawn case numbers its calls in order, which saves a search.
+        let calls = &self.case.as_ref()?.calls;
+        let mut candidates = calls.get(id as usize).into_iter().chain(calls);
+        let call = candidates.find(|call| call.id == id)?;
         let kind = match self.options.servers {
             Some(_) => CallRole::of(&call.op)?.name().to_owned(),
+            // The kind matters only during an outage.
+            None if out.is_empty() => String::new(),
             None => {
                 let text = (self.clients.workload.as_ref()?.show)(&call.op).ok()?;
                 text.chars().take_while(|letter| letter.is_alphabetic()).collect()
@@ -38,8 +46,6 @@ impl State {
         let began = *self.clients.queues.taken.get(&id).filter(|_| is_reachable)?;
 
         self.note_changes();
-        let nodes = (0..self.machines.len() as u16).map(NodeId);
-        let out = Vec::from_iter(nodes.filter(|node| self.is_out(*node)));
         let call = EndedCall { kind, server, began, ended: kernel::now(), is_answered };
         let transfers = &self.trace.transfers;
         let has_talked = |node, since| {
@@ -99,12 +105,15 @@ impl State {
 
     /// Returns the facts about failovers, once the run has ended.
     pub(super) fn failover_facts(&self) -> Vec<Fact> {
+        let mut links = BTreeSet::new();
+        for Transfer { address, .. } in self.trace.transfers.iter().filter(|each| each.is_send) {
+            links.insert((address.from, address.to));
+        }
+
         let mut replicating = BTreeSet::new();
-        for transfer in &self.trace.transfers {
-            let sender = self.names.get(transfer.address.from.index());
-            if transfer.address.from != transfer.address.to
-                && sender == self.names.get(transfer.address.to.index())
-            {
+        for (from, to) in links {
+            let sender = self.names.get(from.index());
+            if from != to && sender == self.names.get(to.index()) {
                 replicating.extend(sender.map(|name| &name.0));
             }
         }

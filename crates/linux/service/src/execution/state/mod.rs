@@ -148,7 +148,7 @@ impl SharedRun {
             service: ServiceFaults::default(),
             anchored: Anchored::default(),
             decisions: Decisions::default(),
-            trace: Trace::default(),
+            trace: Trace::new(),
             collector: Collector::new(options.client_kind),
             invariants: Invariants::default(),
             marks: BTreeMap::new(),

@@ -1,12 +1,13 @@
 //! The trace of a run, and its digest.
 //!
-//! Every run builds the whole trace, even if nobody asks for it. Otherwise a run that records its
-//! trace would allocate differently from one that does not, and code that hashes addresses would
-//! behave differently in the two.
+//! Every run keeps the same events, even if nobody asks for them. Otherwise a run that is shown
+//! would allocate differently from one that is not, and code that hashes addresses would behave
+//! differently in the two. The texts of messages are most of the cost, so a Rust test adds those
+//! only after a run that is shown.
 
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
-use kernel::{Message, Unsynced};
+use kernel::{Excerpt, Excerpts, Message, Record, Unsynced, long_list};
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -49,6 +50,8 @@ pub(in crate::execution) struct Trace {
     hasher: world::parts::Trace,
     /// The events so far, without the kernel's pending records.
     pub(in crate::execution) events: Vec<RunEvent>,
+    /// An empty list, which is exchanged for that of the pending records.
+    pub(in crate::execution) spare_records: Vec<Record>,
     /// The number of sends by nodes.
     pub(in crate::execution) sent: u64,
     /// For each event that came from a kernel record: its index, the record's number, and the file
@@ -83,6 +86,28 @@ pub(in crate::execution) struct Trace {
 }
 
 impl Trace {
+    pub(in crate::execution) fn new() -> Self {
+        Self {
+            events: long_list(),
+            spare_records: long_list(),
+            records: long_list(),
+            transfers: long_list(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds the texts of the messages that have none yet. Call this after the run.
+    pub(in crate::execution) fn describe_messages(&mut self, excerpts: &Excerpts) {
+        for transfer in &mut self.transfers {
+            let Some(excerpt) = transfer.excerpt.take() else { continue };
+            let text = match transfer.is_traced {
+                true => &mut self.events[transfer.index].text,
+                false => &mut transfer.text,
+            };
+            *text = excerpts.describe(excerpt);
+        }
+    }
+
     /// Records what the last event means.
     pub(in crate::execution) fn tag(&mut self, data: EventData) {
         if let Some(event) = self.events.last_mut() {
@@ -139,6 +164,8 @@ pub(in crate::execution) struct Transfer {
     pub(in crate::execution) message: Message,
     /// The description of its bytes, if it has no event.
     pub(in crate::execution) text: String,
+    /// Its bytes, until they are described.
+    pub(in crate::execution) excerpt: Option<Excerpt>,
     /// Its machine and the peer. For a send, this is the address of its packet.
     pub(in crate::execution) address: Address,
     /// What it means to a story, if it has no event.

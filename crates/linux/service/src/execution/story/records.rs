@@ -40,9 +40,11 @@ impl State {
 
     /// Moves the kernel's pending records into the trace.
     pub(in crate::execution) fn catch_up(&mut self) {
-        for record in control::records() {
+        let mut records = control::exchange_records(std::mem::take(&mut self.trace.spare_records));
+        for record in records.drain(..) {
             self.add_record(record);
         }
+        self.trace.spare_records = records;
     }
 
     fn add_record(&mut self, record: Record) {
@@ -118,6 +120,7 @@ impl State {
                 is_traced,
                 message,
                 text,
+                excerpt: record.excerpt,
                 address,
                 meaning: None,
             });

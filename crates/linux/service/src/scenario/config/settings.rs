@@ -63,12 +63,14 @@ pub(crate) enum Rule {
     QueuedAio,
     /// `IOCB_CMD_POLL` and `/proc/sys/fs/aio-*` exist.
     AioProbes,
+    /// The digest of a Rust test has only the bytes of short messages. Before, it had their texts too.
+    DeferredTexts,
 }
 
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
-            Self::SamplesEveryServer => 5,
+            Self::SamplesEveryServer | Self::DeferredTexts => 5,
 
             Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,
         }

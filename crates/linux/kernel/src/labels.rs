@@ -1,0 +1,67 @@
+//! The labels of effects. That of a send is costly, so it is written only when somebody reads it.
+
+use crate::excerpts::Excerpt;
+use crate::id::Id;
+use crate::log::leading_words;
+use crate::state::Kernel;
+use wire::preview::{self, Rules};
+
+/// The number of a send's first bytes in which its label looks for words.
+pub(crate) const LABELED_LEN: usize = 64;
+
+/// A label, or what is needed to write it.
+pub(crate) enum Label {
+    Text(String),
+    Send(Excerpt, Destination),
+}
+
+/// Where a send goes.
+#[derive(Clone, Copy)]
+pub(crate) enum Destination {
+    Machine(Id),
+    Localhost,
+    Elsewhere,
+}
+
+impl Kernel {
+    /// Returns the label of a send that begins with these bytes.
+    pub(crate) fn label_send(&mut self, start: &[u8], to: Destination) -> Label {
+        match self.excerpts.keep(start, false) {
+            Some(excerpt) => Label::Send(excerpt, to),
+            None => Label::Text(self.describe_send(start, to)),
+        }
+    }
+
+    pub(crate) fn write_label(&self, label: Label) -> String {
+        match label {
+            Label::Text(text) => text,
+            Label::Send(start, to) => self.describe_send(self.excerpts.bytes(start), to),
+        }
+    }
+
+    /// Returns a text without the secrets in it.
+    pub(crate) fn masked(&self, mut text: String) -> String {
+        self.config.label_mask.into_iter().for_each(|mask| mask(&mut text));
+        text
+    }
+
+    /// Describes a send by its first words and its destination. Saved cases contain this text.
+    fn describe_send(&self, start: &[u8], to: Destination) -> String {
+        let rules = if self.config.is_old_case { Rules::Older } else { Rules::Current };
+        let words = leading_words(&self.masked(preview::message_by(rules, start)));
+        // A word by itself is masked even if it is only a short piece of a secret.
+        let words: Vec<_> = words.split(' ').map(|word| self.masked(word.to_owned())).collect();
+        let words = words.join(" ");
+
+        let name = match to {
+            Destination::Machine(id) => &self.machines[id.0].name,
+            Destination::Localhost => "localhost",
+            Destination::Elsewhere => "elsewhere",
+        };
+        if words.is_empty() {
+            format!("send to {name}")
+        } else {
+            format!("send {words:?} to {name}")
+        }
+    }
+}

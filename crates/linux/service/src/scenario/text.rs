@@ -1,0 +1,34 @@
+//! The text in which a case travels to the process that runs it.
+//!
+//! That is JSON for most Rust tests, because TOML would take a tenth of a case's time. A text in
+//! TOML never begins with a brace, so the reader can tell the two apart.
+
+use super::ServiceCase;
+use explorer::Data;
+
+/// Writes a case as JSON, unless that would change one of its operations.
+pub(super) fn to_json(case: &ServiceCase) -> Option<String> {
+    let is_exact = !case.calls.iter().any(|call| has_float(&call.op));
+    is_exact.then(|| serde_json::to_string(case).ok()).flatten()
+}
+
+/// JSON has no infinities, and its parser may round the last digit.
+fn has_float(data: &Data) -> bool {
+    match data {
+        Data::Float(_) => true,
+        Data::List(items) => items.iter().any(has_float),
+        Data::Table(table) => table.values().any(has_float),
+        Data::Bool(_) | Data::Integer(_) | Data::Text(_) => false,
+    }
+}
+
+/// Reads a case in either format.
+///
+/// # Errors
+/// If the text is not a service's case.
+pub(crate) fn parse_case(text: &str) -> Result<ServiceCase, String> {
+    match text.starts_with('{') {
+        true => serde_json::from_str(text).map_err(|error| error.to_string()),
+        false => toml::from_str(text).map_err(|error| error.message().to_owned()),
+    }
+}
