@@ -15,6 +15,7 @@ check_lint() {
   rustfmt --edition 2024 --check tests/benchmarks/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
     tests/{benchmarks/stateright,systems/antithesis}/src/main.rs crates/linux/kernel/loader/main.rs tests/systems/programs/packaged.rs \
     examples/services/{redis-payments,postgres-transfers,raft-kv}/*/*.rs tests/benchmarks/service-search/tests/*/main.rs \
+    tests/benchmarks/three-way/{src/bin,tests}/*.rs \
     examples/job-queues/apalis/adapter.rs examples/systems/sagas/*/{main,faults}.rs tests/systems/{coverage/trials,races/races,races/published/tests/*}.rs
   shellcheck .ci/run ci/check ci/*/*.sh tests/systems/images/{,*/}*.sh crates/linux/image/tests/tool.sh \
     examples/{workflows,deposits,recipes,clusters,findings,job-queues/kit}/*.sh \
@@ -27,7 +28,7 @@ check_lint() {
   # The Python programs, against the types of their packages.
   local programs=(examples/{templates/{own-programs,maelstrom},deposits,systems/python-workers})
   programs+=(tests/systems/{antithesis,etcd,races,requests} tests/conformance/syscalls)
-  programs+=(.github/scripts ci/cpu.py ci/tools examples/workflows/file_issues.py)
+  programs+=(.github/scripts ci/cpu.py ci/tools examples/workflows/file_issues.py tests/benchmarks/three-way)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
   others+=(tests/{systems/images,conformance/like-docker} crates/linux/system/src/config/compose "${saved[@]}")

@@ -213,41 +213,16 @@ check_benchmarks() {
   step cargo bench -p benches --bench peers
 }
 
-# Prints the CPU seconds of a test, and leaves its output in the file `output`.
-seconds() {
-  local TIMEFORMAT='%U %S'
-  { time cargo test --profile nightly --test "$1" what_is_acknowledged -- --nocapture > output 2>&1; } 2> usage ||
-    { cat output >&2 && return 1; }
-  awk '{ print $1 + $2 }' usage
+# Runs one tokio service on Tribunal, turmoil and madsim with equal traffic, and prints the CPU time
+# of a case at four sizes. ROUNDS, by default 3, is the number of times that they take turns.
+check_simulators() {
+  enter_copy tests/benchmarks/three-way
+  python3 -B compare.py "$root/ci/cpu.py"
 }
 
-# Usage: ci/check turmoil [CASES]
-# Compares the service template's trial with the same service on turmoil, in CPU time. Both run in
-# the template's nightly profile, with as many cases and calls. A failure must then shrink to a
-# case with the same digest in that profile and in the default one.
-check_turmoil() {
-  export CASES=${1:-2000}
+# The service template's failure must shrink to a case with the same digest in both of its profiles.
+check_profiles() {
   enter_copy examples/templates/own-service
-  cp "$root/tests/benchmarks/turmoil/turmoil.rs" tests
-  cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
-  sed -i '/^kernel = { debug-assertions/a turmoil = { debug-assertions = false }' Cargo.toml
-  # A file handle of turmoil does not follow a rename, so the port opens the log again.
-  sed -e 's/use std::fs::/use turmoil::fs::shim::std::fs::/' -e 's/use tokio::net::/use turmoil::net::/' \
-    -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \
-    -e 's/fs::rename(&copy, &path)?;/& let log = fs::OpenOptions::new().append(true).open(\&path)?;/' \
-    -e '/^\/\/!/d' src/lib.rs > ported.rs
-  # The port has none of these three faults.
-  sed -i "s/seeds = 200/seeds = $CASES/; s/,reset,dns,early_crash//" tests/trial.rs
-  cargo test --profile nightly --no-run --test trial --test turmoil
-
-  ours=$(seconds trial)
-  CALLS=$(($(grep -Po 'of \K\d+(?= operations)' output) / CASES))
-  export CALLS
-  theirs=$(seconds turmoil)
-  awk -v ours="$ours" -v theirs="$theirs" -v cases="$CASES" -v calls="$CALLS" 'BEGIN {
-    printf "cases of %d calls per CPU second: Tribunal %.0f, turmoil %.0f, ratio %.2f\n",
-      calls, cases / ours, cases / theirs, theirs / ours }'
-
   local profile
   for profile in nightly dev; do
     CI=true cargo test --profile $profile --test trial an_early -- --nocapture | grep digest > $profile.txt

@@ -445,7 +445,7 @@ class Workflows(WithMocks):
         fuzz = re.findall(r"command: ci/check --install --strict ([\w-]+)", workflow("fuzz"))
         self.assertEqual(fuzz, checks("fuzz"))
         self.assertIn("engines", self.matrix("nightly"))
-        self.assertLessEqual({"benchmarks", "power-cut", "turmoil"}, set(self.matrix("weekly")))
+        self.assertLessEqual({"benchmarks", "power-cut", "simulators"}, set(self.matrix("weekly")))
 
         scheduled = [*fuzz, *self.matrix("nightly"), *self.matrix("weekly")]
         self.assertCountEqual([*scheduled, *checks("gate"), *checks("tool")], checks())

@@ -66,12 +66,13 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
 
 #[test]
 fn kernel_is_layered() {
-    let base = ["errno", "id", "memory", "payload", "os", "credentials", "load", "sources"];
+    let base =
+        ["errno", "id", "memory", "payload", "os", "excerpts", "credentials", "load", "sources"];
     let machines =
         ["stepping", "log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
     let storage = ["disk", "watch", "file", "space", "aio", "progress", "elf"];
-    let model =
-        "clock descriptor epoll fs net pipe program scheduler state stretches timerfd transcript";
+    let model = "clock descriptor epoll fs labels net pipe program scheduler state stretches timerfd \
+        transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
     assert_layered("linux/kernel", &layers, &[]);
 }
@@ -89,7 +90,8 @@ fn service_is_layered() {
         "connections",
     ];
     let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
-    let api = ["trial", "scripted", "real_servers", "driver", "engine", "report", "subject"];
+    let api =
+        ["trial", "scripted", "real_servers", "driver", "engine", "report", "advice", "subject"];
     assert_layered("linux/service", &[&base[..], &cases, &api].concat(), &[]);
 }
 

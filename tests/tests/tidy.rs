@@ -43,7 +43,7 @@ const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
 
 /// Third-party simulators. Only the crates in [`PEERS_NAMED_BY`] may depend on them.
 const PEERS: [&str; 2] = ["madsim", "turmoil"];
-const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "node-runtime"];
+const PEERS_NAMED_BY: [&str; 4] = ["benches", "explorer", "node-runtime", "three-way"];
 
 /// The crates that may print: the command lines, the benchmarks, and the library that reports
 /// results in a user's test.

@@ -5,28 +5,28 @@
 
 mod addresses;
 mod damage;
+mod logs;
 mod threads;
 
 pub use addresses::{add_alias, ip, masquerade};
 pub use damage::{resume_syncs, rot, stall_syncs};
+pub use logs::{effects, exchange_records, records, take_excerpts};
 pub use threads::{
     clear_schedule, has_deadlocked, is_idle, preempted_calls, preempted_places, preemptions,
     set_schedule, use_old_timing, watch_for_deadlock,
 };
 
 use crate::disk::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};
-use crate::excerpts::Excerpts;
 use crate::fs::container::Container;
 use crate::fs::lookups::Lookup;
 use crate::fs::sharing::FileChange;
 use crate::host::{settle, with_kernel};
 use crate::id::{ContainerId, Id};
-use crate::log::Record;
 use crate::net::Closing;
 use crate::net::dns::NameFault;
 use crate::os::fingerprint::Observation;
 use crate::program::{Job, Program, ProgramCall, Report};
-use crate::trigger::{Action, ConnectionFault, Cue, Effect, PacketTrigger, Trigger};
+use crate::trigger::{Action, ConnectionFault, Cue, PacketTrigger, Trigger};
 use crate::watch::DiskHistory;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -446,23 +446,6 @@ pub fn arm_cue(cue: Cue) {
     with_kernel(|kernel| kernel.triggers.cues.push(cue));
 }
 
-/// Takes the effects that were logged since the last call.
-pub fn effects() -> Vec<Effect> {
-    with_kernel(|kernel| {
-        let logged = std::mem::take(&mut kernel.triggers.effects);
-        let write = |Effect { at, machine, thread, label, stop, sent, epoch }| Effect {
-            at,
-            machine,
-            thread,
-            label: kernel.write_label(label),
-            stop,
-            sent,
-            epoch,
-        };
-        logged.into_iter().map(write).collect()
-    })
-}
-
 /// Arms a fault on a future packet.
 pub fn arm_packet(trigger: PacketTrigger) {
     with_kernel(|kernel| kernel.triggers.packets.push(trigger));
@@ -599,19 +582,4 @@ pub fn stray_file(machine: Id, path: &Path, limit: u64) -> Option<Vec<u8>> {
 /// Returns which resources the machines have used so far.
 pub fn uses() -> Uses {
     with_kernel(|kernel| kernel.uses)
-}
-
-/// Takes the records that were logged since the last call.
-pub fn records() -> Vec<Record> {
-    exchange_records(Vec::new())
-}
-
-/// Like [`records`], but the next ones are added to `spare`, whose memory is thus reused.
-pub fn exchange_records(spare: Vec<Record>) -> Vec<Record> {
-    with_kernel(|kernel| std::mem::replace(&mut kernel.log, spare))
-}
-
-/// Takes the bytes that the records' excerpts stand for. Call this last, after [`effects`].
-pub fn take_excerpts() -> Excerpts {
-    with_kernel(|kernel| std::mem::take(&mut kernel.excerpts))
 }

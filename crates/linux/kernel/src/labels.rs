@@ -1,27 +1,12 @@
 //! The labels of effects. That of a send is costly, so it is written only when somebody reads it.
 
-use crate::excerpts::Excerpt;
-use crate::id::Id;
 use crate::log::leading_words;
 use crate::state::Kernel;
+use crate::trigger::{Destination, Label};
 use wire::preview::{self, Rules};
 
 /// The number of a send's first bytes in which its label looks for words.
 pub(crate) const LABELED_LEN: usize = 64;
-
-/// A label, or what is needed to write it.
-pub(crate) enum Label {
-    Text(String),
-    Send(Excerpt, Destination),
-}
-
-/// Where a send goes.
-#[derive(Clone, Copy)]
-pub(crate) enum Destination {
-    Machine(Id),
-    Localhost,
-    Elsewhere,
-}
 
 impl Kernel {
     /// Returns the label of a send that begins with these bytes.

@@ -548,8 +548,8 @@ impl Kernel {
             .filter(|id| !self.programs.workers.busy.contains_key(id))
     }
 
-    /// Returns a machine's live thread with this id. A closure's thread also has the C library's id,
-    /// which that passes for functions such as `pthread_setaffinity_np`.
+    /// Returns a machine's live thread with this id. A closure's thread also has the C library's
+    /// id, which that passes for functions such as `pthread_setaffinity_np`.
     pub(crate) fn find_thread(&self, here: Id, tid: Pid) -> Option<ThreadId> {
         self.threads_on(here).find(|id| match self.programs.find(*id) {
             Some(task) => task.tid == tid,

@@ -37,7 +37,7 @@ pub struct Config {
     pub call_time: Option<Duration>,
     /// Whether each [`Record`] gets a stack trace. This does not affect the run.
     pub backtraces: bool,
-    /// Whether the records of short messages have an [`Excerpt`](crate::Excerpt) in place of a text.
+    /// Whether a short message's record has an [`Excerpt`](crate::Excerpt) in place of a text.
     /// The labels of sends are then written late too, so `label_mask` must not change in the run.
     pub defers_texts: bool,
     /// Whether to log [`Effect`](crate::Effect)s, which cues need too.

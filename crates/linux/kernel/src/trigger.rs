@@ -2,8 +2,8 @@
 //! them.
 
 use crate::errno::SysResult;
+use crate::excerpts::Excerpt;
 use crate::id::Id;
-use crate::labels::Label;
 use crate::log::PacketFault;
 use std::collections::VecDeque;
 use world::Edge;
@@ -50,6 +50,20 @@ pub struct Effect<L = String> {
     /// How often its machine has released a file lock, or emptied a file by opening it. The first
     /// ends a transaction of SQLite, and after the second a crash would leave that file empty.
     pub epoch: u64,
+}
+
+/// A label, or what is needed to write it.
+pub(crate) enum Label {
+    Text(String),
+    Send(Excerpt, Destination),
+}
+
+/// Where a send goes.
+#[derive(Clone, Copy)]
+pub(crate) enum Destination {
+    Machine(Id),
+    Localhost,
+    Elsewhere,
 }
 
 /// Waits for one of a machine's future [`Effect`]s.

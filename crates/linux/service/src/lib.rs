@@ -20,6 +20,7 @@
     expect(dead_code, unused_imports, reason = "no case can run on this platform")
 )]
 
+mod advice;
 mod connections;
 mod container;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]

@@ -1,5 +1,6 @@
 //! A service as the subject of a test: its search, with the evidence that a pass needs.
 
+use crate::advice;
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::{IS_OPTIMIZED, mask_signature};
@@ -29,12 +30,6 @@ const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
 
 /// The time limit of shrinking whose runs are limited.
 const SHRINK_TIME: Duration = Duration::from_secs(30 * 60);
-
-/// A search that takes this long would repay an optimized build.
-const LONG_SEARCH: Duration = Duration::from_secs(20);
-
-/// The lines of the install guide's manifest that speed up cases.
-const FAST_PROFILE: &str = include_str!("fast-profile.toml");
 
 /// A service on its engine.
 pub struct Trials<'a> {
@@ -101,17 +96,6 @@ impl<'a> Trials<'a> {
             report.vacuous.splice(at..at, reasons);
         }
         report::advise(report);
-    }
-
-    /// Says how to optimize the harness, if that would have saved much of a Rust test's time.
-    fn build_advice(&self, report: &Report) -> Option<String> {
-        let is_slow = !IS_OPTIMIZED && report.elapsed >= LONG_SEARCH;
-        (is_slow && !self.service.runs_programs && !self.service.options.client_kind.is_system()).then(|| {
-            format!(
-                "Tribunal was built without optimization, so its cases are several times slower. \
-                 Add these lines to your workspace's Cargo.toml:\n\n{FAST_PROFILE}"
-            )
-        })
     }
 
     /// Judges a whole campaign.
@@ -332,12 +316,15 @@ impl Subject for Trials<'_> {
         if let Some(account) = account {
             evidence["journey"] = account.json;
         }
+        // A program's own code takes most of its time.
+        let runs_closures =
+            !self.service.runs_programs && !self.service.options.client_kind.is_system();
         Summary {
             gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
             lines,
             limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
             warnings,
-            build_advice: self.build_advice(report),
+            build_advice: advice::on_build(IS_OPTIMIZED, report.elapsed).filter(|_| runs_closures),
             unmatched: sweep.map(|size| campaign.unmatched_entries(size.cases)).unwrap_or_default(),
             seed: seed.map(SeedToken::from),
             first_run: self.service.first_run.failures.clone(),

@@ -3,8 +3,8 @@
 //! The thread that has started the simulation freezes it, and forks once for each further case. A
 //! fork has one thread and still shares its parent's shared memory, so it completes itself. It
 //! copies every memory file, orders each program's loader to fork, and maps the copies in place of
-//! the originals. It then restarts every real thread from the signal frame in which it was parked. A
-//! fork dies with its parent, and its programs with their pipe to it.
+//! the originals. It then restarts every real thread from the signal frame in which it was parked.
+//! A fork dies with its parent, and its programs with their pipe to it.
 
 use super::fibers;
 #[cfg(target_arch = "x86_64")]

@@ -7,11 +7,10 @@
 use super::Call;
 use crate::errno::{Stop, SysResult, fail};
 use crate::id::{Id, Ino, Slot};
-use crate::labels::Label;
 use crate::log::{Activity, without_numbers};
 use crate::scheduler::Channel;
 use crate::state::Event;
-use crate::trigger::{Action, Cue, Effect, Response};
+use crate::trigger::{Action, Cue, Effect, Label, Response};
 use world::Edge;
 use world::parts::{IoError, Syscall};
 

@@ -46,7 +46,7 @@ fn race() -> String {
     format!("{seen:?} {:?}", control::records())
 }
 
-#[test]
+#[isolated::test]
 fn fibers_and_real_threads_make_the_same_run_with_the_same_addresses() {
     if let Some(real_threads) = std::env::var_os(REAL_THREADS) {
         return println!("run: {}", kernel::simulate(config(real_threads == "1"), race).unwrap());

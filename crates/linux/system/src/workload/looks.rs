@@ -1,8 +1,8 @@
 //! Compares a command's output with samples, apart from the parts that vary by themselves.
 //!
 //! An output's *look* is its words, and the numbers between them. A *number* is any word with a
-//! digit, such as a value, a time or an id. The parts of a time or a date are one number, because the
-//! samples share only some of them. Samples with the same words form a *pattern*, which
+//! digit, such as a value, a time or an id. The parts of a time or a date are one number, because
+//! the samples share only some of them. Samples with the same words form a *pattern*, which
 //! keeps the numbers that they all share. So `{"code": 0, "index": 5}` and `{"code": 0, "index":
 //! 6}` accept any index, but no other code.
 

@@ -69,7 +69,7 @@ struct Stock<'a> {
 }
 
 impl Stock<'_> {
-    /// Returns the first free operation in any of these classes, from `start` on and wrapping around.
+    /// Returns the first free operation in these classes, from `start` on and wrapping around.
     fn next(&self, start: usize, classes: &[Class]) -> Option<usize> {
         let first_free = |class: &Class| {
             let members = self.pool.classes.get(class)?;

@@ -171,8 +171,8 @@ impl Fiber {
         let visit = &raw mut visit;
         VISIT.store(visit.expose_provenance(), Relaxed);
 
-        // SAFETY: the caller vouches for the frame. Its fiber finds the request when `swap` returns,
-        // and swaps back without running any other code.
+        // SAFETY: the caller vouches for the frame. Its fiber finds the request when `swap`
+        // returns, and swaps back without running any other code.
         unsafe {
             swap((*visit).visitor.as_ptr(), self.frame);
             Self { frame: (*visit).visitor.get(), ..self }

@@ -6,12 +6,12 @@ use crate::disk::{Mark, PAGE, Rule, Write};
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::fs::{Body, Device};
 use crate::id::{FileId, Ino};
-use crate::labels::Label;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
 use crate::os::files::{read_input, write_log};
 use crate::scheduler::Channel;
 use crate::syscall::io::{read_file, with_file, write_file};
+use crate::trigger::Label;
 use world::Edge;
 use world::parts::{IoError, Syscall};
 

@@ -18,10 +18,10 @@ use super::special::FdPair;
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::{FileId, Pid, local_pid};
-use crate::labels::Label;
 use crate::memory::{Addr, Plain, plain};
 use crate::net::Socket;
 use crate::state::Kernel;
+use crate::trigger::Label;
 use address::Purpose;
 
 const OPEN_FLAGS: i32 = libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;

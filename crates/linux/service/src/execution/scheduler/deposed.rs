@@ -99,7 +99,7 @@ impl Scheduler {
     async fn burst_round(&mut self, victim: NodeId) {
         let Some(partition) = self.cut_off(victim, self.clients()).await else { return };
 
-        // The election may be over before the burst is, so only this call can show that it happened.
+        // The election may end before the burst does, so only this call can show that it happened.
         let witness = self.server();
         self.calls_left += 1 + BURST_UPDATES;
         self.call(Role::Update, witness).await;

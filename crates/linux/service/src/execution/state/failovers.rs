@@ -1,8 +1,8 @@
 //! Recognizes failovers from the ends of calls, without any knowledge of leaders.
 //!
-//! A machine is *out* if it is down, paused or stalled, or reaches at most half of its group's running
-//! members. In a *failover*, a server fails an operation while another machine is out, and then
-//! answers one of the same kind, although that machine is still out. No verdict rests on this.
+//! A machine is *out* if it is down, paused or stalled, or reaches at most half of its group's
+//! running members. In a *failover*, a server fails an operation while another machine is out, and
+//! then answers one of the same kind, although that machine is still out. No verdict rests on this.
 //!
 //! Nothing but the system itself may have ended the failures. So each of these is no failover:
 //!

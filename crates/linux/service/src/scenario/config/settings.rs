@@ -63,7 +63,7 @@ pub(crate) enum Rule {
     QueuedAio,
     /// `IOCB_CMD_POLL` and `/proc/sys/fs/aio-*` exist.
     AioProbes,
-    /// The digest of a Rust test has only the bytes of short messages. Before, it had their texts too.
+    /// A Rust test's digest has only the bytes of short messages. Before, it had their texts too.
     DeferredTexts,
 }
 
