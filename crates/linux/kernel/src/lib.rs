@@ -26,6 +26,7 @@
 //!
 //! - A handler never waits. It registers what it waits for and returns `Stop::Block`, and is called
 //!   again when the thread wakes. So the model does not depend on how callers are parked.
+//! - Closures' threads are switched in user space, where the host allows it. See `host::fibers`.
 //! - A crashed process is never scheduled again. As in a real crash, no destructor runs.
 //! - A call that is not modeled ends the simulation with a [`Halt`]. It is never guessed at. A
 //!   program first goes on for a while, so that the halt can list its other missing calls.
