@@ -7,6 +7,7 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 
 /// The exit status of a child of [`fork_each`] after which another job may follow.
@@ -57,6 +58,13 @@ pub fn gaps() -> Vec<&'static str> {
 
 /// Exits the real process. Unlike std's `exit`, this works after a simulated process has exited.
 pub fn exit(status: i32) -> ! {
+    // A second caller would end the process while the first still runs a handler, such as the one
+    // that writes a coverage build's counters.
+    static IS_EXITING: AtomicBool = AtomicBool::new(false);
+    if IS_EXITING.swap(true, Ordering::Relaxed) {
+        raw::park_forever();
+    }
+
     // SAFETY: `exit` runs the handlers that the program has registered, as at any other exit.
     unsafe { libc::exit(status) }
 }
