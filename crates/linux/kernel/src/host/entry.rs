@@ -71,7 +71,8 @@ fn handle_signals() {
 unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) -> (Locked, isize) {
     // SAFETY: it is used for this call only, for whose addresses the caller vouches.
     let memory = &unsafe { LocalMemory::new() };
-    let (thread, here) = (current(), simulation.machine());
+    let thread = current();
+    let here = simulation.machine();
 
     // Half of an async runtime's calls are this one, which neither blocks nor has faults.
     if number == libc::SYS_clock_gettime && registers[0] as i32 == libc::CLOCK_MONOTONIC {

@@ -108,7 +108,8 @@ impl Call<'_> {
             return Ok(());
         }
 
-        let (mut label, mut is_held) = (label(self), false);
+        let mut label = label(self);
+        let mut is_held = false;
         if !self.kernel.triggers.cues.is_empty() {
             let text = self.kernel.write_label(label);
             is_held = self.count_cues(&text);
@@ -116,7 +117,8 @@ impl Call<'_> {
         }
 
         let kernel = &mut *self.kernel;
-        let (at, machine) = (kernel.now, self.here);
+        let at = kernel.now;
+        let machine = self.here;
         let thread = kernel.scheduler.threads[self.thread].ordinal;
         let stop = self.progress.faults.stops.last().map(|(_, number)| *number);
         let epoch = kernel.triggers.epochs.get(&machine).copied().unwrap_or(0);
@@ -129,7 +131,8 @@ impl Call<'_> {
 
     /// Carries out the cues that an effect is the last for. Returns whether they hold the thread.
     fn count_cues(&mut self, label: &str) -> bool {
-        let (kernel, mut hold) = (&mut *self.kernel, None);
+        let kernel = &mut *self.kernel;
+        let mut hold = None;
         let name = &kernel.machines[self.here.0].name;
         let is_due = |cue: &mut Cue| {
             let counts = cue.label == label && cue.machine == *name;

@@ -232,7 +232,8 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         shared.state().trace.captured = control::take_captured();
 
         // The run is over, so what is allocated from here on may depend on the detail.
-        let (lookups, mut effects) = (control::lookups(), Vec::new());
+        let lookups = control::lookups();
+        let mut effects = Vec::new();
         if order.lock().job.detail != Detail::Outcome {
             effects = control::effects();
             let trace = &mut shared.state().trace;

@@ -136,7 +136,8 @@ impl Context {
 #[isolated::test]
 fn requests_read_write_and_sync() {
     compare(|root| {
-        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(8).unwrap();
+        let file = create(&root.join("file"), 0);
         let (mut seen, mut bytes) = (Vec::new(), [0_u8; 16]);
         let parts = [b"ab", b"cd"].map(|part| [part.as_ptr().expose_provenance(), part.len()]);
         let halves = [0, 8].map(|start| [(&raw mut bytes[start]).expose_provenance(), 3]);
@@ -162,7 +163,8 @@ fn requests_read_write_and_sync() {
 #[isolated::test]
 fn mistakes_are_refused() {
     compare(|root| {
-        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(8).unwrap();
+        let file = create(&root.join("file"), 0);
         let read_only = File::open(root.join("file")).unwrap();
         let directory = File::open(root).unwrap();
         let write = request(PWRITE, &file, b"hello".as_slice(), 0);
@@ -250,7 +252,8 @@ fn a_program_can_take_events_from_the_ring() {
 #[isolated::test]
 fn a_wait_ends_at_a_completion_or_a_signal() {
     compare(|root| {
-        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(8).unwrap();
+        let file = create(&root.join("file"), 0);
         let write = request(PWRITE, &file, b"abc".as_slice(), 0);
         let completed = scope(|scope| {
             let waiter = scope.spawn(|| context.reap(2, 4, None));
@@ -301,7 +304,8 @@ fn only_synced_writes_are_durable() {
 #[isolated::test]
 fn a_sync_completes_after_its_submission() {
     compare(|root| {
-        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(8).unwrap();
+        let file = create(&root.join("file"), 0);
         let requests = &mut [sync_request(FSYNC, &file)];
         (0..20).any(|_| {
             file.write_all_at(b"abc", 0).unwrap();
@@ -315,7 +319,8 @@ fn a_sync_completes_after_its_submission() {
 #[isolated::test]
 fn a_stalled_sync_does_not_block_its_submitter() {
     let sync_and_write = |root: &Path| {
-        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(8).unwrap();
+        let file = create(&root.join("file"), 0);
         let write = Iocb { data: 1, ..request(PWRITE, &file, b"abc".as_slice(), 0) };
         context.submit(&mut [sync_request(FSYNC, &file), write]).unwrap();
         drop(file);
@@ -340,7 +345,8 @@ fn a_stalled_sync_does_not_block_its_submitter() {
 fn a_sync_covers_only_the_direct_writes_that_have_completed() {
     const NAMES: [&str; 3] = ["hasty", "patient", "flagged"];
     let write_in_every_way = |root: &Path| {
-        let (context, page) = (Context::new(8).unwrap(), Box::new(Page([7; 4096])));
+        let context = Context::new(8).unwrap();
+        let page = Box::new(Page([7; 4096]));
         let files = NAMES.map(|name| create_direct(&root.join(name), 1));
         let [hasty, patient, flagged] =
             files.each_ref().map(|file| request(PWRITE, file, page.0.as_slice(), 0));
@@ -367,7 +373,8 @@ fn a_sync_covers_only_the_direct_writes_that_have_completed() {
 #[isolated::test]
 fn direct_writes_overtake_each_other() {
     let is_reordered = |root: &Path| {
-        let (context, page) = (Context::new(8).unwrap(), Box::new(Page([7; 4096])));
+        let context = Context::new(8).unwrap();
+        let page = Box::new(Page([7; 4096]));
         let file = create_direct(&root.join("file"), 2);
         let first = request(PWRITE, &file, page.0.as_slice(), 0);
         let requests = &mut [first, Iocb { offset: 4096, len: 512, ..first }];
@@ -384,7 +391,8 @@ fn direct_writes_overtake_each_other() {
 #[isolated::test]
 fn a_truncation_and_the_end_of_a_process_wait_for_direct_writes() {
     compare(|root| {
-        let (path, page) = (root.join("file"), Box::new(Page([7; 4096])));
+        let path = root.join("file");
+        let page = Box::new(Page([7; 4096]));
         let file = create_direct(&path, 2);
         let write = request(PWRITE, &file, page.0.as_slice(), 0);
         let status = wait(spawn(|| {
@@ -403,7 +411,8 @@ fn a_truncation_and_the_end_of_a_process_wait_for_direct_writes() {
 #[isolated::test]
 fn only_a_direct_overwrite_needs_no_wait() {
     let write_in_every_way = |root: &Path| {
-        let (context, page) = (Context::new(8).unwrap(), Box::new(Page([7; 4096])));
+        let context = Context::new(8).unwrap();
+        let page = Box::new(Page([7; 4096]));
         let file = create_direct(&root.join("file"), 1);
         file.set_len(8192).unwrap();
         let buffered = create(&root.join("buffered"), 0);
@@ -436,7 +445,8 @@ fn only_a_direct_overwrite_needs_no_wait() {
 #[isolated::test]
 fn a_poll_completes_when_its_file_is_ready() {
     compare(|root| {
-        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(8).unwrap();
+        let file = create(&root.join("file"), 0);
         let (mut seen, [reader, writer]) = (Vec::new(), pipe());
         let output = poll_request(writer, libc::POLLOUT);
         see!(
