@@ -6,11 +6,13 @@
 mod addresses;
 mod damage;
 mod logs;
+mod sockets;
 mod threads;
 
 pub use addresses::{add_alias, ip, masquerade};
 pub use damage::{resume_syncs, rot, stall_syncs};
 pub use logs::{effects, exchange_records, records, take_excerpts};
+pub use sockets::{abandoned_connections, connection_count, shrink_buffers, traffic};
 pub use threads::{
     clear_schedule, has_deadlocked, is_idle, preempted_calls, preempted_places, preemptions,
     set_schedule, use_old_timing, watch_for_deadlock,

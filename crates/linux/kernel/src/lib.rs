@@ -88,17 +88,18 @@ pub use fs::container::{Container, Contents, ImageEntry, ImageNode, Storage, Vol
 pub use fs::lookups::Lookup;
 pub use fs::sharing::FileChange;
 pub use host::{
-    Forked, Halt, Paused, call_site, disable_aslr, end_stepping, exit, exited, fork_each, gaps,
-    here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, simulate,
+    DroppedFuture, Forked, Halt, Paused, ThreadDescription, Unwatched, call_site, changed_statics,
+    describe_threads, disable_aslr, end_stepping, exit, exited, fork_each, gaps, here,
+    is_stuck_on_static, next_stop, now, offer_snapshot, on_busy_read, on_thread_start, simulate,
     simulate_with_snapshots, sleep_until, source_lines, start, start_with, stepping_gap,
-    thread_dump, uninterrupted,
+    take_dropped_futures, thread_dump, uninterrupted, watch_drops,
 };
 pub use id::{ContainerId, Id};
 pub use load::Load;
 pub use log::{Activity, Message, PacketFault, Record};
-pub use machine::{Preemption, Schedule};
-pub use net::Closing;
+pub use machine::{Preemption, Schedule, Traffic};
 pub use net::dns::NameFault;
+pub use net::{Abandoned, Closing};
 pub use os::child::{Instruction, programs_are_supported};
 pub use os::files::{set_project_root, use_host_paths};
 pub use os::fingerprint::host_fingerprint;

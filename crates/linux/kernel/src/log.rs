@@ -52,6 +52,8 @@ pub struct Message {
     pub stream: u64,
     /// The bytes' positions in the stream.
     pub bytes: Range<u64>,
+    /// Whether it is a read from a TCP stream that has left nothing in the socket's buffer.
+    pub is_all_that_arrived: bool,
 }
 
 /// A fault on one packet.
@@ -97,6 +99,8 @@ pub enum Activity {
     Hold,
     /// A message begins to [stall](crate::Response::Stall).
     Stall,
+    /// A buffer is full that the fault with this id has [shrunk](crate::control::shrink_buffers).
+    FullBuffer(u32),
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> u64 {

@@ -38,6 +38,9 @@ pub(crate) struct Machine {
     pub(crate) ended_threads: usize,
     /// Whether it has sent a packet since the harness last asked.
     pub(crate) has_sent: bool,
+    pub(crate) traffic: Traffic,
+    /// The fault that gives its new connections small buffers.
+    pub(crate) small_buffers: Option<u32>,
     pub(crate) pids: PidNamespace,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
@@ -46,6 +49,15 @@ pub(crate) struct Machine {
     pub(crate) resources: Resources,
     /// The number of draws in this incarnation, for each purpose.
     draws: BTreeMap<u64, u64>,
+}
+
+/// When a machine has last exchanged data with another, in nanoseconds since the start.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Traffic {
+    /// Its last send.
+    pub last_send: Option<u64>,
+    /// Its last read of received data.
+    pub last_receive: Option<u64>,
 }
 
 /// The preemptions of one machine's threads.
@@ -57,6 +69,9 @@ pub struct Schedule {
     /// Whether the machine is slow: its random preemptions outlast round trips, and also hit a lone
     /// thread.
     pub is_slow: bool,
+    /// Whether its closure is busy: it is late to see events, so that several come together, and
+    /// [`on_busy_read`](crate::on_busy_read) applies to it.
+    pub is_busy: bool,
     /// The load on its host, which causes long preemptions.
     pub load: Option<Load>,
     /// The random preemptions of its programs between two instructions.
@@ -108,6 +123,8 @@ impl Machine {
             is_gated: false,
             ended_threads: 0,
             has_sent: false,
+            traffic: Traffic::default(),
+            small_buffers: None,
             pids: PidNamespace::default(),
             clock: Clock::default(),
             schedule: Schedule::default(),

@@ -19,6 +19,8 @@ pub(crate) struct Progress {
     pub(crate) sync: Option<Mark>,
     /// Whether the call has already changed its file, so that only the sync remains.
     pub(crate) has_written: bool,
+    /// Whether a busy machine has already put off the end of this wait.
+    pub(crate) was_put_off: bool,
     /// The TCP socket that `close` waits for, under `SO_LINGER`.
     pub(crate) lingering: Option<usize>,
     /// The bytes of its file that the call has written, which a synchronous write then syncs.

@@ -16,6 +16,14 @@ pub fn is_harness_source(file: &str) -> bool {
     [file!(), env!("CARGO_MANIFEST_DIR")].into_iter().any(|own| is_beside(own, file))
 }
 
+/// Returns whether a source file is the user's: not one of Tribunal, of Rust or of a dependency
+/// that cargo has downloaded.
+pub(crate) fn is_user_source(file: &std::path::Path) -> bool {
+    const FOREIGN: [&str; 4] = ["/rustc/", "/rust/library/", "/registry/src/", "/git/checkouts/"];
+    let file = file.to_string_lossy();
+    !FOREIGN.iter().any(|part| file.contains(part)) && !is_harness_source(&file)
+}
+
 /// Returns whether `file` is in a library of the same release as the path `own`.
 fn is_beside(own: &str, file: &str) -> bool {
     let Some(rest) = shared_prefix(own).and_then(|prefix| file.strip_prefix(prefix)) else {

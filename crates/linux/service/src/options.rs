@@ -32,8 +32,11 @@ pub struct Options {
     /// Whether to tolerate a panic that does not end a node's future, a client's future or the
     /// body.
     pub allow_caught_panics: bool,
-    /// Whether nodes run on tokio's multi-thread runtime.
+    /// Whether nodes always run on tokio's multi-thread runtime.
     pub multi_thread: bool,
+    /// Whether `multi_thread` also applies if it is `false`. Otherwise half of the cases have that
+    /// runtime.
+    pub has_flavor: bool,
     /// The states in which a power loss or a failed sync can leave a disk.
     pub disk: DiskModel,
     /// Whether to use [`DiskModel::Posix`], whatever `disk` is.
@@ -45,6 +48,7 @@ pub struct Options {
     pub marks: &'static [&'static str],
     /// What may go unchecked without making the verdict unknown: kinds of faults that no result
     /// follows, kinds of operations that never succeed, or `"cases"` that check nothing.
+    /// `"recovery"` and `"abandoned"` turn off the checks that follow the test's body.
     pub allow_unchecked: &'static [&'static str],
     /// The known failures, each as its signature and a text that its message contains. A case with
     /// such a failure counts as unchecked.

@@ -1,6 +1,7 @@
 //! The messages between the engine and its fork servers.
 
 use crate::evidence::Evidence;
+use crate::evidence::liveness::Liveness;
 use crate::evidence::recovery::{Controls, Observed};
 use crate::options::Varied;
 use crate::scenario::FirstRun;
@@ -74,7 +75,8 @@ pub(crate) struct Attempt {
 pub(crate) enum Patience {
     #[default]
     None,
-    /// The final command starts after the case's extra wait.
+    /// The final command starts after the case's extra wait. A Rust test's final checks take all
+    /// their time.
     Waits,
     /// See [`Run::Prompt`](crate::judging::Run::Prompt).
     Hurries,
@@ -97,6 +99,7 @@ pub(crate) struct Ran {
     pub(crate) outcome: Outcome,
     pub(crate) evidence: Evidence,
     pub(crate) observed: Observed,
+    pub(crate) liveness: Liveness,
     /// The results of `[requests]` and `state`.
     pub(crate) log: Vec<Entry>,
     /// The faults and the holds that have struck.
@@ -129,6 +132,7 @@ impl From<Outcome> for Ran {
             outcome,
             evidence,
             observed: Observed::default(),
+            liveness: Liveness::default(),
             log: Vec::new(),
             struck: Vec::new(),
             exchanges: Vec::new(),

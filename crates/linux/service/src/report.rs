@@ -355,6 +355,7 @@ impl Campaign<'_> {
             "failovers": { "cases": cases, "longest_ms": longest_ms },
             "uncounted": self.uncounted_json(),
             "settings": self.settings_json(),
+            "variations": Value::from_iter(self.variations()),
             "invariants": Value::from_iter(self.compared()),
             "checked": Value::from_iter(self.checks()),
             "unchecked": totals.unchecked(&None).map_or(0, |(count, _)| count.cases),
@@ -570,7 +571,8 @@ pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String
                 .to_owned(),
         );
     }
-    let boots = failure.events.iter().filter(|event| event.what == EventKind::Boot);
+    // A run names the user's own statics if they have changed. This note has no such evidence.
+    let boots = failure.events.iter().filter(|event| event.what == EventKind::Boot && is_verbose());
     let boots: Vec<_> = boots.filter(|event| event.tag() != Some(Tag::Program)).collect();
     let (cause, effect) = match boots.iter().any(|event| event.incarnation > 1) {
         true => ("a node restarted", "its statics kept their values, unlike in a new process"),

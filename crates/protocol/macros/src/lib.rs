@@ -56,7 +56,7 @@ use syn::{
 /// - `posix = true`: power losses may also reorder directory operations; the same as
 ///   `disk = "posix"`
 /// - `io_errors = true`: any call on a disk may fail with `EIO` or `ENOSPC`, or be short
-/// - `flavor = "multi_thread"`: use tokio's multi-thread runtime
+/// - `flavor = "multi_thread"`: the nodes' tokio runtime, which otherwise varies by case
 /// - `worker_threads = 2`, `start_paused = true`: as for `#[tokio::test]`, on an async function
 ///   without arguments
 /// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
@@ -213,6 +213,7 @@ impl Arguments {
                 _ => return Err(meta.error("expected \"current_thread\" or \"multi_thread\"")),
             };
             self.options.extend(quote!(options.multi_thread = #multi_thread;));
+            self.options.extend(quote!(options.has_flavor = true;));
             self.runtime.multi_thread = multi_thread;
         } else if meta.path.is_ident("worker_threads") {
             self.runtime.worker_threads = Some(number()?.base10_parse()?);

@@ -11,6 +11,15 @@ use crate::progress::Progress;
 use crate::signal::Action;
 use crate::syscall::{self, Call};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::OnceLock;
+
+static BUSY_READ_HOOK: OnceLock<fn(u64)> = OnceLock::new();
+
+/// Sets a function that a [busy](crate::Schedule::is_busy) closure's thread calls after each read
+/// that has returned data. It gets a random number. Only the first call has an effect.
+pub fn on_busy_read(hook: fn(u64)) {
+    BUSY_READ_HOOK.get_or_init(|| hook);
+}
 
 /// Makes a simulated system call, and returns its result or the negated error number.
 ///
@@ -36,13 +45,30 @@ pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usiz
     simulation.threads[thread].call = None;
     steps::plan(&mut simulation, preemptible);
     let has_signals = !simulation.kernel.signals.pending.is_empty();
+    let busy_read = (preemptible && result > 0).then(|| draw_busy_read(&simulation, number));
     drop(simulation);
     drop(inside);
     if has_signals {
         handle_signals();
     }
+    if let Some((random, hook)) = busy_read.flatten().zip(BUSY_READ_HOOK.get()) {
+        hook(random);
+    }
     raw::set_errno(errno);
     result
+}
+
+/// Returns the argument of the [hook](on_busy_read), if this call is a busy machine's read.
+#[inline]
+fn draw_busy_read(simulation: &Locked, number: i64) -> Option<u64> {
+    const READS: [i64; 4] =
+        [libc::SYS_read, libc::SYS_readv, libc::SYS_recvfrom, libc::SYS_recvmsg];
+    let kernel = &simulation.kernel;
+    let thread = &kernel.scheduler.threads[current()];
+    let machine = &kernel.machines[thread.machine.0];
+
+    (machine.schedule.is_busy && READS.contains(&number))
+        .then(|| node::mix(machine.key(kernel.config.seed), thread.calls.into()))
 }
 
 /// Runs the handlers of the signals that this thread has pending and has not blocked.

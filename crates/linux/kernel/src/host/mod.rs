@@ -9,6 +9,7 @@
 //!   internally, as in `pthread_mutex_lock`. It needs x86-64 or arm64.
 //!
 //! `steps` preempts a thread between two instructions.
+//! `drops` sets breakpoints in drop code, from which `awaits` learns where futures wait.
 //! `snapshot` forks a running simulation, and `parked` starts its threads again in the fork.
 //!
 //! While the simulated kernel itself runs, a thread's calls go to the real kernel.
@@ -18,6 +19,10 @@
 
 #![expect(unsafe_code, reason = "this module is the boundary with the C library")]
 
+mod awaits;
+#[cfg_attr(target_arch = "x86_64", path = "drops/mod.rs")]
+#[cfg_attr(not(target_arch = "x86_64"), path = "drops/none.rs")]
+mod drops;
 mod entry;
 #[cfg_attr(target_arch = "x86_64", path = "fibers/mod.rs")]
 #[cfg_attr(not(target_arch = "x86_64"), path = "fibers/none.rs")]
@@ -36,11 +41,13 @@ mod threads;
 #[cfg_attr(not(any(target_arch = "x86_64", target_arch = "aarch64")), path = "traps/none.rs")]
 mod traps;
 
-pub use process::{disable_aslr, exit, fork_each, gaps};
+pub use awaits::{DroppedFuture, Unwatched, take_dropped_futures, watch_drops};
+pub use entry::on_busy_read;
+pub use process::{changed_statics, disable_aslr, exit, fork_each, gaps};
 pub use simulation::{Halt, simulate, simulate_with_snapshots};
 pub use snapshot::{Forked, Paused};
 pub(crate) use stacks::stop_places;
-pub use stacks::{call_site, source_lines, thread_dump};
+pub use stacks::{ThreadDescription, call_site, describe_threads, source_lines, thread_dump};
 pub use steps::{end_stepping, stepping_gap};
 pub use threads::{
     exited, here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, sleep_until,

@@ -4,10 +4,11 @@
 
 use super::fibers;
 use super::threads::{InKernel, RUNNING, RealThread, SIMULATION, Simulation};
+use crate::id::Id;
 use crate::os::raw;
 use crate::os::symbols::{Place, name_first_own};
 use crate::scheduler::{Channel, Status};
-use crate::sources::is_harness_source;
+use crate::sources::{is_harness_source, is_user_source};
 use crate::state::Kernel;
 use crate::syscall;
 use libc::{c_int, c_void, siginfo_t};
@@ -20,11 +21,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
-const MAX_FRAMES: usize = 128;
+pub(super) const MAX_FRAMES: usize = 128;
 const SHOWN_FRAMES: usize = 12;
 
 /// The return addresses of a stack, innermost first, padded with zeros.
-type Stack = [usize; MAX_FRAMES];
+pub(super) type Stack = [usize; MAX_FRAMES];
 
 /// The stack of each log record. The vector is never reallocated, so once it is full, later records
 /// get no stack.
@@ -61,7 +62,7 @@ pub(super) fn prepare() {
     stops.reserve(1000);
 }
 
-fn capture() -> Stack {
+pub(super) fn capture() -> Stack {
     let (mut stack, mut depth) = ([0; MAX_FRAMES], 0);
     // SAFETY: libgcc's unwinder needs no outside synchronization.
     unsafe {
@@ -157,6 +158,23 @@ pub fn thread_dump() -> String {
     dump(Threads::Others)
 }
 
+/// Like [`thread_dump`], with each thread on its own.
+pub fn describe_threads() -> Vec<ThreadDescription> {
+    let _inside = InKernel::enter();
+    describe(Threads::Others)
+}
+
+/// What a thread waits for, and its stack.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ThreadDescription {
+    /// Its machine.
+    pub machine: Id,
+    /// Indented lines, each after a line break.
+    pub text: String,
+    /// Whether its stack has a line of the user's code.
+    pub is_in_user_code: bool,
+}
+
 /// The threads that a dump describes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Threads {
@@ -183,10 +201,14 @@ fn stack_of(thread: &mut RealThread, is_running: bool) -> Option<Stack> {
 
 /// Describes some threads. The running one must be the caller, or have stopped for good.
 pub(super) fn dump(which: Threads) -> String {
-    let mut text = String::new();
-    let Ok(mut simulation) = SIMULATION.try_lock() else { return text };
+    describe(which).into_iter().map(|thread| thread.text).collect()
+}
+
+fn describe(which: Threads) -> Vec<ThreadDescription> {
+    let mut all = Vec::new();
+    let Ok(mut simulation) = SIMULATION.try_lock() else { return all };
     let Some(Simulation { kernel, threads, running, .. }) = simulation.as_deref_mut() else {
-        return text;
+        return all;
     };
 
     for (id, (thread, real)) in kernel.scheduler.threads.iter().zip(threads).enumerate() {
@@ -207,33 +229,62 @@ pub(super) fn dump(which: Threads) -> String {
             _ if is_running => "is running".to_owned(),
             _ => "is ready".to_owned(),
         };
-        let machine = &kernel.machines[thread.machine.0].name;
-        let _ = write!(text, "\n  {machine}, thread {}, {state}", thread.ordinal);
+
         let frames = stack_of(real, is_running).into_iter().flatten().flat_map(resolve);
-        for frame in frames.filter(Frame::is_informative).take(SHOWN_FRAMES) {
-            let _ = write!(text, "\n      {}", frame.function);
-            if let Some((file, line)) = frame.source.filter(|(file, _)| !file.starts_with("/rustc"))
-            {
-                let here = std::env::current_dir().unwrap_or_default();
-                let _ = write!(
-                    text,
-                    " at {}:{line}",
-                    file.strip_prefix(here).unwrap_or(&file).display()
-                );
-            }
+        let frames = Vec::from_iter(frames.filter(Frame::is_informative));
+        let name = &kernel.machines[thread.machine.0].name;
+        all.push(ThreadDescription {
+            machine: thread.machine,
+            text: format!(
+                "\n  {name}, thread {}, {state}{}",
+                thread.ordinal,
+                format_stack(&frames)
+            ),
+            is_in_user_code: frames.iter().any(Frame::is_users),
+        });
+    }
+
+    for (id, thread) in kernel.scheduler.threads.iter().enumerate() {
+        let text = kernel.describe_task(id).filter(|_| which != Threads::Running);
+        let machine = thread.machine;
+        all.extend(text.map(|text| ThreadDescription { machine, text, is_in_user_code: true }));
+    }
+    all
+}
+
+/// Formats the innermost frames of a stack. If libraries fill those, the user's first ones replace
+/// the outer half.
+fn format_stack(frames: &[Frame]) -> String {
+    let first_own = frames.iter().position(Frame::is_users).unwrap_or(0);
+    let hidden = if first_own < SHOWN_FRAMES { 0..0 } else { SHOWN_FRAMES / 2..first_own };
+    let here = std::env::current_dir().unwrap_or_default();
+
+    let mut text = String::new();
+    let shown = frames.iter().enumerate().filter(|(index, _)| !hidden.contains(index));
+    for (index, Frame { function, source }) in shown.take(SHOWN_FRAMES) {
+        if index == hidden.end && !hidden.is_empty() {
+            text += "\n      …";
+        }
+        let _ = write!(text, "\n      {function}");
+        if let Some((file, line)) = source
+            && let Some(file) = program_file(&here, file)
+        {
+            let _ = write!(text, " at {file}:{line}");
         }
     }
-    let all = (0..kernel.scheduler.threads.len()).filter(|_| which != Threads::Running);
-    text.extend(all.filter_map(|thread| kernel.describe_task(thread)));
     text
 }
 
-struct Frame {
+pub(super) struct Frame {
     function: String,
-    source: Option<(PathBuf, u32)>,
+    pub(super) source: Option<(PathBuf, u32)>,
 }
 
 impl Frame {
+    fn is_users(&self) -> bool {
+        self.source.as_ref().is_some_and(|(file, _)| is_user_source(file))
+    }
+
     /// Returns whether the frame is worth showing: not an internal of the harness, std or tokio.
     fn is_informative(&self) -> bool {
         const PLUMBING: &str = "kernel:: service::execution:: backtrace:: core:: alloc:: \
@@ -271,7 +322,7 @@ pub(super) fn object_at(address: usize) -> Option<(usize, Option<&'static CStr>)
 }
 
 /// Returns the frames at a return address, including inlined ones.
-fn resolve(address: usize) -> Vec<Frame> {
+pub(super) fn resolve(address: usize) -> Vec<Frame> {
     let mut frames = Vec::new();
     let Some((object, name)) = object_at(address) else { return frames };
     if object_at(resolve as *const () as usize).is_some_and(|(program, _)| program != object) {

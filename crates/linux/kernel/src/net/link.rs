@@ -197,30 +197,40 @@ impl Kernel {
         peer: Option<Id>,
         position: Option<(u64, u64)>,
         bytes: &[u8],
-    ) {
-        if let Some(other) = peer.filter(|peer| *peer != machine) {
-            let packet = self.net.packets.get(&(machine, other)).map_or(1, |count| count + 1);
-            if let Some((all, (stream, _))) = self.net.transcripts.get_mut(&machine).zip(position) {
-                all.entry(stream).or_default().extend(bytes);
+    ) -> Option<&mut Message> {
+        let Some(other) = peer.filter(|peer| *peer != machine) else {
+            if activity == Activity::Send {
+                self.record(machine, activity, None, String::new(), bytes);
             }
-            if let Some(position) = position.filter(|_| activity == Activity::Send) {
-                self.capture(position, bytes);
-            }
+            return None;
+        };
 
-            let is_datagram = position.is_none();
-            let excerpt = self.excerpts.keep(bytes, is_datagram);
-            let text = match excerpt {
-                Some(_) => String::new(),
-                None => excerpts::describe(bytes, is_datagram),
-            };
-
-            let record = self.record(machine, activity, peer, text, bytes);
-            record.excerpt = excerpt;
-            let (stream, start) = position.unwrap_or((record.payload, 0));
-            let bytes = start..start + bytes.len() as u64;
-            (record.message, record.packet) = (Some(Message { stream, bytes }), packet);
-        } else if activity == Activity::Send {
-            self.record(machine, activity, None, String::new(), bytes);
+        let packet = self.net.packets.get(&(machine, other)).map_or(1, |count| count + 1);
+        if let Some((all, (stream, _))) = self.net.transcripts.get_mut(&machine).zip(position) {
+            all.entry(stream).or_default().extend(bytes);
         }
+        if let Some(position) = position.filter(|_| activity == Activity::Send) {
+            self.capture(position, bytes);
+        }
+
+        let traffic = &mut self.machines[machine.0].traffic;
+        match activity {
+            Activity::Send => traffic.last_send = Some(self.now),
+            _ => traffic.last_receive = Some(self.now),
+        }
+
+        let is_datagram = position.is_none();
+        let excerpt = self.excerpts.keep(bytes, is_datagram);
+        let text = match excerpt {
+            Some(_) => String::new(),
+            None => excerpts::describe(bytes, is_datagram),
+        };
+
+        let record = self.record(machine, activity, peer, text, bytes);
+        record.excerpt = excerpt;
+        record.packet = packet;
+        let (stream, start) = position.unwrap_or((record.payload, 0));
+        let bytes = start..start + bytes.len() as u64;
+        Some(record.message.insert(Message { stream, bytes, is_all_that_arrived: false }))
     }
 }

@@ -4,6 +4,7 @@
 
 pub(crate) mod areas;
 pub(crate) mod child;
+pub(crate) mod executable;
 pub(crate) mod files;
 pub(crate) mod fingerprint;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
@@ -13,6 +14,7 @@ pub(crate) mod lists;
 pub(crate) mod maps;
 pub(crate) mod memory;
 pub(crate) mod raw;
+mod suspensions;
 pub(crate) mod symbols;
 
 use std::sync::atomic::{AtomicBool, Ordering};

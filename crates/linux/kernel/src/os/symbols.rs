@@ -9,7 +9,7 @@ use object::{Object as _, ObjectSection as _, ObjectSegment as _, ObjectSymbol a
 use std::collections::BTreeMap;
 use std::path::Path;
 
-type Elf<'a> = ElfFile64<'a, object::LittleEndian>;
+pub(super) type Elf<'a> = ElfFile64<'a, object::LittleEndian>;
 
 const MAX_FRAMES: usize = 24;
 
@@ -110,7 +110,10 @@ fn mapped_file(line: &str, address: u64) -> Option<(&str, u64)> {
 }
 
 /// Returns the bytes of a section. A compressed one counts as empty.
-fn section<'a>(elf: &Elf<'a>, name: &str) -> gimli::EndianSlice<'a, gimli::LittleEndian> {
+pub(super) fn section<'a>(
+    elf: &Elf<'a>,
+    name: &str,
+) -> gimli::EndianSlice<'a, gimli::LittleEndian> {
     let data = elf.section_by_name(name).and_then(|section| section.compressed_data().ok());
     let plain = data.filter(|data| data.format == object::CompressionFormat::None);
     gimli::EndianSlice::new(plain.map_or(&[], |data| data.data), gimli::LittleEndian)

@@ -14,6 +14,9 @@ use crate::memory::{Addr, Plain, SECOND, Timespec, plain};
 use crate::readiness::{self, ERR, Events, HUP, IN, OUT, PRI};
 use crate::scheduler::Channel;
 
+/// How late a busy machine sees an event, in nanoseconds. A host's scheduler often takes as long.
+const BUSY_DELAY: u64 = 20_000_000;
+
 plain! {
     /// `struct pollfd`.
     struct PollFd { fd: i32, events: u16, returned: u16 }
@@ -126,6 +129,20 @@ pub(super) fn epoll_pwait2(
     wait_for_events(call, epoll, events, limit, read_timeout(call, timeout)?)
 }
 
+/// Keeps a busy closure from running for a moment after an event has woken it.
+fn put_off_if_busy(call: &mut Call<'_>) -> SysResult<()> {
+    let is_due = call.progress.restarted
+        && call.machine().schedule.is_busy
+        && !call.timed_out()
+        && call.kernel.programs.find(call.thread).is_none();
+    if !is_due || std::mem::replace(&mut call.progress.was_put_off, true) {
+        return Ok(());
+    }
+
+    call.kernel.block(call.thread, &[], Some(call.kernel.now + BUSY_DELAY));
+    Err(Stop::Block)
+}
+
 fn wait_for_events(
     call: &mut Call<'_>,
     epoll: i32,
@@ -137,6 +154,7 @@ fn wait_for_events(
         if limit <= 0 {
             return fail(libc::EINVAL);
         }
+        put_off_if_busy(call)?;
         let events = call.kernel.take_events(epoll, limit as usize)?;
         wait(call, events.len(), &[Channel::File(epoll)], timeout)?;
         for (index, event) in events.iter().enumerate() {

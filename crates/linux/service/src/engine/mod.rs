@@ -2,6 +2,7 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 mod late_clients;
+mod liveness;
 mod prepare;
 mod processes;
 pub(crate) mod requests;
@@ -16,7 +17,7 @@ use crate::execution;
 use crate::job::{CUT_SHORT, Job, REPORT_TIME};
 use crate::kinds::{ALL_KINDS, NAME};
 use crate::options::{self, Options};
-use crate::protocol::{Attempt, Course, Detail, Opening, Prepared, Ran, Request, Shown};
+use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
 use crate::scenario::event::RunData;
 use crate::scenario::text::parse_case;
@@ -255,7 +256,14 @@ fn run_here(
     let (case, attempt) = (saved.case, Attempt::default());
     let mut job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
     job.attempt.has_late_clients = late_clients::are_needed(name, &job)?;
-    Ok(execution::run(&|shared| body(Trial::on(shared)), job, shown, None).outcome.verdict)
+    if !options.client_kind.is_system() {
+        job.attempt.patience = Patience::Waits;
+    }
+
+    // The case has failed before, so the engine has found no excuse for it.
+    let ran = execution::run(&|shared| body(Trial::on(shared)), job, shown, None);
+    let suspicion = ran.liveness.suspicion.map(|suspicion| Verdict::Violated(suspicion.anomaly));
+    Ok(suspicion.unwrap_or(ran.outcome.verdict))
 }
 
 impl Ran {

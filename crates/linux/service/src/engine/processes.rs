@@ -404,7 +404,10 @@ impl Processes {
         let case = self.options.has_sweep.then(|| parse_case(&request.case).ok()).flatten();
         let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
             Some((judge, case)) => self.run_judged(judge, &request, case),
-            None => self.check_recovery(&request, self.run_once(request.clone())),
+            None if self.options.client_kind.is_system() => {
+                self.check_recovery(&request, self.run_once(request.clone()))
+            }
+            None => self.check_liveness(&request, self.run_once(request.clone())),
         };
         case.iter().for_each(|case| note_faults(case, &mut ran));
         if let Some(message) = message_of(&mut ran.outcome.verdict) {

@@ -265,7 +265,10 @@ fn mark_unknown(mut ran: Ran, which: &str, why: &str) -> Ran {
 /// Returns the request for a case without any faults.
 pub(super) fn control_request(request: &Request, mut case: ServiceCase) -> Request {
     case.nodes.iter_mut().for_each(Config::remove_faults);
-    Settings::update(&mut case.nodes, |settings| settings.eager = false);
+    Settings::update(&mut case.nodes, |settings| {
+        settings.eager = false;
+        settings.hangs_up_early = false;
+    });
     request_without(request, case, ALL_KINDS)
 }
 

@@ -148,6 +148,8 @@ pub enum Fact {
         /// The value's text.
         value: String,
     },
+    /// The case has had this variation.
+    Variation(Variation),
     /// A machine has made a claim for an invariant.
     Invariant {
         /// The invariant's name.
@@ -162,6 +164,30 @@ pub enum Fact {
         /// Whether that has left the case unchecked.
         hides_checks: bool,
     },
+}
+
+/// A way in which the cases of a Rust test differ, besides their faults and their settings.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Variation {
+    /// The nodes have tokio's multi-thread runtime, although the test has not chosen a flavor.
+    MultiThread,
+    /// The nodes see events late, and their tasks yield at awaits that are ready.
+    BusyNode,
+    /// A client's crash counts from its request, and not from the start of its call.
+    EarlyHangUp,
+}
+
+impl Variation {
+    pub(crate) const ALL: [Self; 3] = [Self::MultiThread, Self::BusyNode, Self::EarlyHangUp];
+
+    /// Returns its name in reports.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::MultiThread => "the multi-thread runtime",
+            Self::BusyNode => "busy nodes",
+            Self::EarlyHangUp => "hang-ups right after a request",
+        }
+    }
 }
 
 /// How a case has ended, worst first.
@@ -269,6 +295,7 @@ impl Fact {
             | Sent { .. }
             | Matched { .. }
             | Varied { .. }
+            | Variation(_)
             | Failover(_)
             | CalmRuns { .. }
             | Replicates(_)

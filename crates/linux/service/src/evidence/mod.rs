@@ -6,13 +6,14 @@
 
 mod facts;
 pub(crate) mod judge;
+pub(crate) mod liveness;
 pub(crate) mod recovery;
 pub(crate) mod rules;
 pub(crate) mod strays;
 pub(crate) mod uncounted;
 
 pub(crate) use facts::suspects;
-pub use facts::{CaseResult, Fact};
+pub use facts::{CaseResult, Fact, Variation};
 
 use checkers::Verdict;
 use explorer::Budget;

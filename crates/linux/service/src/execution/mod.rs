@@ -18,12 +18,14 @@
 //! | 6 | `planning` | decides when faults and calls happen |
 //! | 6 | `story` | records the events, and prepares them for a reader |
 //! | 7 | `driver` | has the controls for a trial from a `tribunal.toml` |
+//! | 7 | `final_checks` | checks that a Rust test's servers are not stuck |
 //! | 7 | `solo` | runs a test that is its own client |
 //! | 8 | `run` | runs the body, and gives the verdict |
 
 mod calls;
 pub(crate) mod driver;
 mod faults;
+mod final_checks;
 mod findings;
 mod images;
 mod machines;

@@ -4,25 +4,27 @@ use super::faults::adversary::drive;
 use super::faults::probes;
 use super::findings::panics::{self, block_on};
 use super::images;
-use super::machines::setup;
+use super::machines::{runtimes, setup};
 use super::planning::snapshots;
 use super::secrets::{SECRETS, Secrets};
+use super::state::liveness::Answers;
 use super::state::order::{Order, SharedOrder};
 use super::state::{Body, SharedRun, State};
-use super::story::logs;
 use super::story::messages::{Decoded, commit_times};
-use crate::evidence::Fact;
+use super::story::{logs, stuck};
+use crate::evidence::{Fact, Variation};
 use crate::job::{Job, Server};
 use crate::options::{NOON, Options};
-use crate::protocol::{Detail, Ran, Shown};
+use crate::protocol::{Detail, Patience, Ran, Shown};
 use crate::scenario::anchors::Insight;
 use crate::scenario::config::{Rule, Settings};
-use crate::scenario::{FirstRun, Service, starts, sweep, vary};
+use crate::scenario::{FirstRun, Service, starts, sweep, variations, vary};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::pin::pin;
 use std::sync::OnceLock;
 use std::task::Poll;
@@ -213,20 +215,31 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let (order, mut refusal) = (SharedOrder::new(Order::new(job)), None);
     let config = configure(&order.lock().job, &shown);
     let (sources, is_cold) = (config.backtraces, !config.snapshots);
+    // Tests run in the folder of their package.
+    let package = std::env::current_dir().unwrap_or_default();
+    let mut ended = None;
     let simulation = || {
         let shared = SharedRun::of_order(&order);
+        if sources && stuck::may_watch_drops(&order.lock().job) {
+            _ = kernel::watch_drops();
+        }
         shared.state().export = shown.disk.clone().map(|disk| (disk, None));
         #[expect(unsafe_code, reason = "a solo body runs on a thread of its own")]
         // SAFETY: `body` outlives this function, in which the simulation starts and ends.
         let body = unsafe { shared.run_body(body) };
-        let verdict = play(&shared, body, |shared| {
+        let checked = async {
+            let verdict = body.await;
+            shared.make_final_checks(&verdict).await;
+            verdict
+        };
+        let verdict = play(&shared, checked, |shared| {
             let state = shared.state();
             state.binding.needs_late_clients
                 || state.wrong.is_some() && state.driven.inspection.is_none()
         });
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
         calls.iter().for_each(|call| shared.state().trace.hash(call));
-        let outcome = conclude(&mut shared.state(), verdict, sources);
+        let outcome = conclude(&mut shared.state(), verdict);
         let evidence = shared.state().take_evidence();
         shared.state().keep_disk(None);
         shared.state().trace.captured = control::take_captured();
@@ -242,7 +255,13 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         if sources && outcome.verdict.is_violated() && shared.state().settings().solo {
             shared.state().keep_test_files();
         }
-        (shared, outcome, evidence, calls, inputs, lookups, effects)
+        let run = (shared.clone(), outcome, evidence, calls, inputs, lookups, effects);
+        let (_, outcome, ..) = ended.insert(run);
+
+        // If the service's destructors halt the simulation, the outcome stands.
+        if sources && !shared.options().client_kind.is_system() {
+            shared.explain(&mut outcome.verdict, &package);
+        }
     };
     let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
         let served = server.map(|server| snapshots::serve(paused, &order, server));
@@ -256,9 +275,11 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         state.bind_for_report();
         state.scheduled_case(draft.as_ref()?)
     };
-    let (shared, outcome, evidence, calls, inputs, lookups, effects) = match ran {
-        Ok(ran) => ran,
-        Err(halt) => {
+    let (shared, outcome, evidence, calls, inputs, lookups, effects) = match (ended, ran) {
+        (Some(ended), Ok(())) => ended,
+        (Some(ended), Err(_)) if ended.0.state().is_dismantled() => ended,
+        (_, halted) => {
+            let halt = halted.expect_err("a simulation that ends has an outcome");
             let scheduled = SharedRun::current().and_then(|run| finish(&mut *run.try_state()?));
             let setting =
                 if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
@@ -288,9 +309,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     if detail == Detail::Data {
         events = state.take_data();
     } else if detail != Detail::Outcome {
-        // Tests run in the folder of their package.
-        let package =
-            (detail == Detail::Sources).then(|| std::env::current_dir().unwrap_or_default());
+        let package = (detail == Detail::Sources).then_some(package);
         let machines: Vec<_> = state.kernel_ids().collect();
         if detail == Detail::Sources {
             state.describe_json();
@@ -317,6 +336,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         outcome,
         evidence,
         observed: std::mem::take(&mut state.recovery.observed),
+        liveness: std::mem::take(&mut state.answers.found),
         log: std::mem::take(&mut state.driven.log),
         struck,
         exchanges,
@@ -376,8 +396,10 @@ fn configure(
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.
-fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
+fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
     state.catch_up();
+    let (ended_at, earlier) = state.trace.closed.clone().unzip();
+    let ended_at = ended_at.unwrap_or_else(kernel::now);
     state.clients.operations = state.recovery.counted.unwrap_or(state.clients.operations);
     state.add_stray_writes();
     state.add_assumptions();
@@ -389,35 +411,40 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     }
     state.add_solo_facts();
     state.trace.closings = control::closings(0);
+    state.trace.closings.retain(|closing| closing.at <= ended_at);
+    state.trace.panics.retain(|line| line.at <= ended_at);
+    if state.case.iter().any(|case| Variation::BusyNode.is_in(&case.nodes)) {
+        state.collector.add(Fact::Variation(Variation::BusyNode));
+    }
     for machine in &state.machines {
         state.faults.plan.count(control::disk_effects(machine.id));
         if control::has_failed(machine.id) {
             state.faults.plan.count(Faults::of(&[FaultKind::FailedSync]));
         }
     }
-    let verdict = state.wrong.take().unwrap_or(verdict);
+    let verdict = earlier.or(state.wrong.take()).unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
-    if let Verdict::Violated(anomaly) = &mut verdict {
-        anomaly.message.extend(state.case.iter().map(|case| vary::describe(&case.nodes)));
+    if let Some(suspicion) = &state.answers.found.suspicion
+        && let unknown @ Verdict::Unknown(_) =
+            state.discount_statics(Verdict::Violated(suspicion.anomaly.clone()))
+    {
+        state.answers.found.suspicion = None;
+        verdict = unknown;
+    }
+
+    let nodes = state.case.as_ref().map_or(&[][..], |case| &case.nodes);
+    if let Some(anomaly) = failure_of(&mut verdict, &mut state.answers) {
+        anomaly.message += &(vary::describe(nodes) + &variations::describe(nodes));
         for assumption in
             super::findings::evidence::assumptions().filter_map(|fact| fact.assumption())
         {
             anomaly.message += &format!("\n  assumed  {assumption}");
         }
     }
-    // Resolving symbols takes longer than running most cases, so the shrinker's runs skip the
-    // stacks.
-    if stacks
-        && !state.options.client_kind.is_system()
-        && let Verdict::Violated(anomaly) = &mut verdict
-        && anomaly.checker == "progress"
-    {
-        anomaly.message += &kernel::thread_dump();
-    }
     Outcome {
         verdict,
         digest: state.trace.digest(),
-        ended_at: kernel::now(),
+        ended_at,
         // A run without steps counts as a halt, and a few of those end the campaign.
         steps: if state.is_refused { 0 } else { state.trace.events.len() as u64 },
         deliveries: state.driven.messages.unwrap_or(state.trace.sent),
@@ -433,6 +460,14 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     }
 }
 
+/// Returns a run's violation, or the one that it suspects.
+fn failure_of<'a>(verdict: &'a mut Verdict, answers: &'a mut Answers) -> Option<&'a mut Anomaly> {
+    match verdict {
+        Verdict::Violated(anomaly) => Some(anomaly),
+        _ => answers.found.suspicion.as_mut().map(|suspicion| &mut suspicion.anomaly),
+    }
+}
+
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
 fn play(
     shared: &SharedRun,
@@ -442,6 +477,7 @@ fn play(
     SharedRun::set_current(Some(shared.clone()));
     panics::install();
     probes::install();
+    kernel::on_busy_read(runtimes::spend_budget);
     let adversary = shared.clone();
     kernel::start(kernel::Id(0), move || drive(&adversary));
     let supervisor = shared.clone();
@@ -454,7 +490,8 @@ fn play(
             if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
                 return Poll::Ready(verdict);
             }
-            let enough = enough(shared) || panics::has_failed(cx.waker());
+            panics::wake_on_failure(cx.waker());
+            let enough = enough(shared) || panics::has_failed();
             if enough { Poll::Ready(Verdict::Holds) } else { shared.wait(cx) }
         })
         .await
@@ -471,6 +508,34 @@ fn play(
 }
 
 impl SharedRun {
+    /// Adds to a Rust test's trace and failure what only its symbols can tell. Resolving those takes
+    /// longer than running most cases, so only a run that is shown does this.
+    fn explain(&self, verdict: &mut Verdict, package: &Path) {
+        let (body, mut dropped): (Vec<_>, Vec<_>) = kernel::take_dropped_futures(package)
+            .into_iter()
+            .partition(|future| future.machine == kernel::Id::TEST);
+
+        let mut state = self.state();
+        // If the body is still waiting, the end of the run has dropped it.
+        let left = body.last().filter(|future| future.dropper.is_none()).cloned();
+        let left = left.filter(|_| state.trace.closed.is_none());
+        state.close_trace(verdict);
+        dropped.retain(|future| state.trace.closed.iter().all(|(end, _)| future.at <= *end));
+        state.trace.dropped = dropped;
+
+        // The engine reports a suspicion only from a patient run.
+        let is_reported = verdict.is_violated() || state.patience() != Patience::None;
+        let failure = failure_of(verdict, &mut state.answers).filter(|_| is_reported);
+        let Some(is_stuck) = failure.map(|anomaly| anomaly.checker == "progress") else { return };
+        let statics = state.note_on_statics();
+        drop(state);
+
+        let tasks = is_stuck.then(|| self.describe_stuck_tasks(package, left.as_slice()));
+        if let Some(anomaly) = failure_of(verdict, &mut self.state().answers) {
+            anomaly.message += &(tasks.unwrap_or_default() + &statics);
+        }
+    }
+
     /// Makes the body's runtime end the run if it keeps waking up after the time limit.
     pub(super) fn count_overtime(&self, runtime: &mut Builder) {
         let shared = self.clone();

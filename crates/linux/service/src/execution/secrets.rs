@@ -373,13 +373,14 @@ impl Secrets {
 
     pub(in crate::execution) fn mask_run(
         &self,
-        Ran { outcome, evidence, observed, record, inputs, .. }: &mut Ran,
+        Ran { outcome, evidence, observed, liveness, record, inputs, .. }: &mut Ran,
     ) {
         match &mut outcome.verdict {
             Verdict::Holds => {}
             Verdict::Unknown(why) => self.mask(why),
             Verdict::Violated(anomaly) => self.mask_anomaly(anomaly),
         }
+        liveness.suspicion.iter_mut().for_each(|found| self.mask_anomaly(&mut found.anomaly));
         outcome.errors.iter_mut().for_each(|(error, _)| self.mask(error));
         outcome.marks.iter_mut().for_each(|(mark, _)| self.mask(mark.to_mut()));
         self.mask_facts(&mut evidence.facts);

@@ -7,7 +7,8 @@
 //! Only the first run shows that a body starts no clients. That run therefore has the body on the
 //! harness's machine, and serves only to learn its machines and its length.
 
-use super::findings::panics::{self, block_on};
+use super::findings::panics;
+use super::machines::runtimes;
 use super::state::{Body, HEALS_FIRST, SharedRun, State};
 use crate::evidence::Fact;
 use crate::evidence::judge::Event;
@@ -24,7 +25,6 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
-use tokio::runtime::Builder;
 use world::Faults;
 use world::parts::nanos;
 
@@ -109,12 +109,9 @@ impl SharedRun {
         let body = unsafe { std::mem::transmute::<Body<'_>, Body<'static>>(body) };
         let shared = self.clone();
         let thread = self.on_tester(thread::Builder::new(), move || {
-            let mut runtime = match shared.options().multi_thread {
-                true => Builder::new_multi_thread(),
-                false => Builder::new_current_thread(),
-            };
-            shared.count_overtime(&mut runtime);
-            block_on(runtime.worker_threads(2), async { body(shared).await })
+            let runtime = &mut runtimes::builder(shared.options().multi_thread);
+            shared.count_overtime(runtime);
+            shared.run_main(shared.tester(), runtime, async { body(shared.clone()).await })
         });
         self.run_alone(thread).await
     }

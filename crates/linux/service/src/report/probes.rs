@@ -1,7 +1,7 @@
 //! The lines of a report about the settings that vary, and about invariants.
 
-use crate::evidence::Fact;
 use crate::evidence::rules::Campaign;
+use crate::evidence::{Fact, Variation};
 use crate::scenario::vary::Varied;
 use explorer::output::one_line;
 use serde_json::Value;
@@ -18,14 +18,24 @@ impl Campaign<'_> {
         values.iter().filter(|value| seen.insert(*value)).map(count).collect()
     }
 
-    /// Returns a line for each setting.
+    /// Returns the number of cases with each variation that any has had.
+    pub(super) fn variations(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let count = |one: Variation| (one.name(), self.totals.cases(&Fact::Variation(one)));
+        Variation::ALL.into_iter().map(count).filter(|(_, cases)| *cases > 0)
+    }
+
+    /// Returns a line for the variations, and one for each setting.
     pub(crate) fn settings(&self) -> impl Iterator<Item = String> {
-        self.varied.iter().map(|setting| {
+        let counts = Vec::from_iter(self.variations().map(|(name, n)| format!("{name} in {n}")));
+        let variations =
+            (!counts.is_empty()).then(|| format!("  varied   (cases): {}", counts.join(", ")));
+
+        variations.into_iter().chain(self.varied.iter().map(|setting| {
             let counts = self.counts(setting).into_iter();
             let counts = Vec::from_iter(counts.map(|(value, cases)| format!("{value} in {cases}")));
             let text = one_line(&format!("{} (cases): {}", setting.name, counts.join(", ")));
             format!("  varied   {text}")
-        })
+        }))
     }
 
     pub(super) fn settings_json(&self) -> Value {

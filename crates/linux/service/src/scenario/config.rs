@@ -55,6 +55,9 @@ pub(crate) struct Choices {
     /// Whether the machine is slow until the heal: its threads are often preempted, and for long.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) slow: bool,
+    /// Whether the machine is [busy](super::variations) until the heal.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) busy: bool,
     /// If set, a few random preemptions last up to 256 ms. They are rarer the larger this is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_rarity: Option<u32>,

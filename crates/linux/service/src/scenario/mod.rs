@@ -17,12 +17,13 @@ pub mod sweep;
 pub(crate) mod text;
 pub(crate) mod timing;
 pub(crate) mod tours;
+pub(crate) mod variations;
 pub(crate) mod vary;
 
 pub use config::{Config, Name};
 pub use spared::{SHARED_KINDS, machine_kinds};
 
-use crate::evidence::{Fact, Ledger};
+use crate::evidence::{Fact, Ledger, Variation};
 use crate::kinds::{AIMED_KINDS, NAME_FAULTS};
 use crate::options::Options;
 use crate::sequence;
@@ -277,6 +278,7 @@ impl Scenario for Service {
         if self.is_solo {
             solo_cases::vary(case, self);
         }
+        variations::draw(case, self);
         config::draw_stepping(case, self);
         self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
         vary::draw(case, self);
@@ -308,7 +310,14 @@ impl Scenario for Service {
         let describe = |(name, value): (&String, &String)| {
             (format!("the setting {name} = {value}"), vary::reset(nodes, name))
         };
-        config::values(nodes).iter().map(describe).collect()
+        let without = |variation: Variation| {
+            let mut nodes = nodes.to_vec();
+            variation.remove(&mut nodes);
+            (variation.name().to_owned(), nodes)
+        };
+
+        let variations = Variation::ALL.into_iter().filter(|variation| variation.is_in(nodes));
+        config::values(nodes).iter().map(describe).chain(variations.map(without)).collect()
     }
 
     fn favors_scheduler(&self) -> bool {
@@ -340,6 +349,8 @@ impl Scenario for Service {
 
         brief.calls >= MIN_SCHEDULED_CALLS
             && !is_unpaced
+            // The scheduler would replace the hang-ups by its own faults.
+            && !Variation::EarlyHangUp.is_in(&case.nodes)
             && (aims_own || has_aim && !faults::are_alone(case))
     }
 

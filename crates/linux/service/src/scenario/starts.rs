@@ -134,7 +134,10 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     nodes.iter_mut().for_each(Config::remove_faults);
     // A run asks for its scene, so that all scenes share the start of the machines.
     super::config::set_scene_of(&mut nodes, None);
-    Settings::update(&mut nodes, |settings| settings.unpaced = false);
+    Settings::update(&mut nodes, |settings| {
+        settings.unpaced = false;
+        settings.hangs_up_early = false;
+    });
     Some(ServiceCase {
         version: case.version,
         scenario: String::new(),

@@ -185,6 +185,8 @@ table! {
             "syncs block for seconds, while the machine's other threads run";
         Wipe "wipe", Listed, stops: true,
             "a machine restarts with its initial disk";
+        SmallBuffers "small_buffers", Default, stops: false,
+            "a machine's TCP sockets have buffers of 8 KiB, so large writes are short";
     }
 }
 

@@ -14,8 +14,8 @@ mod spins;
 
 pub(super) use spins::{SPIN_CHECK_INTERVAL, check_for_spinning};
 
-use super::stacks;
 use super::threads::{InKernel, Locked, current};
+use super::{drops, stacks};
 use crate::os::child::{Instruction, Opcode};
 use crate::os::raw;
 use libc::{REG_EFL, REG_RIP, REG_RSP, c_int, c_void, siginfo_t, ucontext_t};
@@ -53,12 +53,16 @@ pub(super) fn prepare() {
     spins::reset();
     OWN_CODE.get_or_init(|| {
         let code = steppable_code().ok()?;
-        // SAFETY: only the trap flag raises the signal, and the handler stops only at safe places.
-        // `SA_NODEFER`, because a check for spinning can begin within the handler.
-        unsafe { raw::install(libc::SIGTRAP, on_step, libc::SA_NODEFER) };
+        install_handler();
         spins::prepare();
         Some(code)
     });
+}
+
+pub(super) fn install_handler() {
+    // SAFETY: only the trap flag and breakpoints raise the signal, and the handler stops only at
+    // safe places. `SA_NODEFER`, because a check for spinning can begin within the handler.
+    unsafe { raw::install(libc::SIGTRAP, on_step, libc::SA_NODEFER) };
 }
 
 /// Says why closures cannot be preempted between instructions in this process, if they cannot.
@@ -191,20 +195,21 @@ unsafe extern "C" fn on_step(_: c_int, info: *mut siginfo_t, context: *mut c_voi
     let context = unsafe { &mut *context.cast::<ucontext_t>() };
 
     let inside = InKernel::enter();
-    if code != libc::TRAP_TRACE {
-        // The code under test has run into a breakpoint, which is fatal by default.
-        std::process::abort()
-    }
-
     let errno = raw::errno();
-    let goes_on = match (&inside, MODE.get()) {
+    let in_drop_code = match code {
+        libc::TRAP_TRACE => drops::on_step(context),
+        // Any other breakpoint is one of the code under test, which is fatal by default.
+        _ => drops::on_breakpoint(inside.as_ref(), context).or_else(|| std::process::abort()),
+    };
+
+    let goes_on = in_drop_code.unwrap_or_else(|| match (&inside, MODE.get()) {
         (Some(inside), Mode::Stepped) => step(inside, context),
         (Some(inside), _) => spins::step(inside, context),
         (None, mode) => {
             MODE.set(if mode == Mode::Stepped { Mode::Suspended } else { mode });
             false
         }
-    };
+    });
     set_trap_flag(context, goes_on);
     raw::set_errno(errno);
 }

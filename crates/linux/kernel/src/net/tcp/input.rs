@@ -67,6 +67,7 @@ impl Kernel {
         (child.state, child.phase) = (State::SynReceived, Phase::Connected);
         (child.flow, child.listener) = (Some(flow), Some(listener));
         child.sender.window_end = window_end;
+        child.small_buffers = self.small_buffers(here, flow.peer);
         child.binding.address = flow.local;
         child.binding.requested.set_ip(parent.binding.requested.ip());
         self.net.tcp_ports.hold(here, id, &mut child.binding, flow.local.port());
@@ -203,6 +204,7 @@ impl Kernel {
             return self.end_connection(id, Some(libc::ECONNRESET));
         }
         socket.receiver.buffer.extend(new);
+        socket.receiver.is_unanswered |= !new.is_empty();
         socket.receiver.next += new.len() as u64 + u64::from(fin);
         let file = socket.common.file;
         self.send_segment(id, Content::Ack);

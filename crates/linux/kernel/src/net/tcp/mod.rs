@@ -4,7 +4,9 @@
 //! acknowledgements and a receive window, but no congestion control. The maximum segment size
 //! matters only to a cork.
 
+mod abandoned;
 mod breaks;
+mod buffers;
 mod info;
 mod input;
 mod name_server;
@@ -12,6 +14,7 @@ mod output;
 mod stall;
 mod timers;
 
+pub use abandoned::Abandoned;
 pub use breaks::Closing;
 pub(super) use output::Segment;
 pub(crate) use timers::round_deferral;
@@ -33,10 +36,6 @@ use std::net::SocketAddr;
 use timers::Timers;
 use world::parts::Breakage;
 
-/// The default size of the send and receive buffers.
-const BUFFER: usize = 128 << 10;
-/// The size to which Linux tunes the send buffer of a loopback connection.
-const LOOPBACK_SEND_BUFFER: usize = 2560 << 10;
 /// The size of a full segment between machines, and at the start of a loopback connection.
 const SEGMENT: usize = 1448;
 const LOOPBACK_SEGMENT: usize = 32 << 10;
@@ -88,6 +87,9 @@ pub(super) struct Tcp {
     listener: Option<usize>,
     /// The number of replies that it has yet to send, if it is the name server's.
     owed_replies: Option<u32>,
+    /// The fault that has made its buffers small, and whether the log shows that one was full.
+    small_buffers: Option<u32>,
+    has_filled_buffer: bool,
 }
 
 /// The outgoing stream. Sequence numbers start at 0, and the FIN takes one.
@@ -113,6 +115,8 @@ struct Receiver {
     /// The end of the window that was last advertised.
     window_end: u64,
     finished: bool,
+    /// Whether data has arrived since the program last sent any.
+    is_unanswered: bool,
 }
 
 #[derive(Default)]
@@ -159,6 +163,8 @@ impl Tcp {
             backlog: 0,
             listener: None,
             owed_replies: None,
+            small_buffers: None,
+            has_filled_buffer: false,
         }
     }
 
@@ -210,24 +216,10 @@ impl Tcp {
             .filter(|limit| *limit > 0)
     }
 
-    fn buffer_room(&self) -> usize {
-        let default = if self.is_loopback() { LOOPBACK_SEND_BUFFER } else { BUFFER };
-        self.common.options.send_buffer.unwrap_or(default).saturating_sub(self.unacknowledged())
-    }
-
     /// Returns the number of bytes that a send can queue now.
     fn send_room(&self) -> usize {
         let below = |limit: usize| limit.saturating_sub(self.unsent()).next_multiple_of(BURST);
         self.buffer_room().min(self.unsent_limit().map_or(usize::MAX, below))
-    }
-
-    fn low_water_mark(&self) -> usize {
-        self.common.options.get(Opt::SO_RCVLOWAT) as usize
-    }
-
-    /// Returns the size of the receive buffer. Unless it is set, it grows with `SO_RCVLOWAT`.
-    fn receive_capacity(&self) -> u64 {
-        self.common.options.receive_buffer.unwrap_or(BUFFER.max(2 * self.low_water_mark())) as u64
     }
 
     fn is_readable(&self) -> bool {
@@ -383,9 +375,10 @@ impl Kernel {
         let connections = &mut self.net.connections;
         connections.sockets.insert(key, id);
         connections.arrivals.push([0; 2]);
+        self.net.tcp[id].small_buffers = self.small_buffers(machine, route.machine);
         let socket = &mut self.net.tcp[id];
         socket.flow = Some(Flow {
-            number: connections.arrivals.len() - 1,
+            number: self.net.connections.count() - 1,
             initiator: true,
             local: binding.address,
             remote: route.destination,
@@ -454,6 +447,8 @@ impl Kernel {
             State::Established | State::CloseWait if !socket.common.shutdown.write => {}
             _ => return fail(libc::EPIPE),
         }
+        self.note_short_send(id, payload.len());
+        let socket = &mut self.net.tcp[id];
         let bytes = payload.take(socket.send_room())?;
         if bytes.is_empty() {
             return if payload.len() == 0 { Ok(0) } else { fail(libc::EAGAIN) };
@@ -461,6 +456,7 @@ impl Kernel {
         let offset = socket.sender.acknowledged + socket.sender.buffer.len() as u64;
         let position = Some((socket.flow.map_or(0, |flow| flow.stream(true)), offset));
         socket.sender.buffer.extend(&bytes);
+        socket.receiver.is_unanswered = false;
         // A sender that runs out of room must not wait for its own cork.
         let corks =
             (has_more || socket.common.options.is_set(Opt::TCP_CORK)) && socket.is_writable();
@@ -482,6 +478,7 @@ impl Kernel {
     }
 
     pub(super) fn tcp_receive(&mut self, id: usize, read: Read) -> Result<Vec<u8>, Errno> {
+        self.note_full_window(id);
         let socket = &mut self.net.tcp[id];
         if socket.is_listening() {
             return fail(libc::ENOTCONN);
@@ -508,7 +505,12 @@ impl Kernel {
         if new > 0 && new >= 2 * old && !finished && !socket.is_closed() {
             self.send_segment(id, Content::Ack);
         }
-        self.record_transfer(machine, Activity::Receive, peer, position, &bytes);
+        let is_all = self.net.tcp[id].unread() == 0;
+        if let Some(message) =
+            self.record_transfer(machine, Activity::Receive, peer, position, &bytes)
+        {
+            message.is_all_that_arrived = is_all;
+        }
         Ok(bytes)
     }
 

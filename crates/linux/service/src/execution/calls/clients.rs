@@ -2,6 +2,7 @@
 
 use super::attempts::{Attempts, Stragglers};
 use crate::connections;
+use crate::evidence::{Fact, Variation};
 use crate::execution::findings::panics::block_on;
 use crate::execution::state::agenda::Due;
 use crate::execution::state::{HEALS_FIRST, SharedRun, State};
@@ -11,6 +12,7 @@ use explorer::Data;
 use history::What;
 use kernel::control;
 use std::future::poll_fn;
+use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::Builder;
@@ -20,6 +22,35 @@ use world::{Call, EventKind, FaultKind, Faults, Kind, Origin};
 
 /// The reason why a call that has timed out has no answer.
 pub(in crate::execution) const NO_ANSWER: &str = "no answer in time";
+
+/// An error counts as a reply if its client has read data this many nanoseconds before. That is
+/// longer than a preemption.
+const REPLY_TIME: u64 = 5_000_000;
+/// The shortest time between two looks for a request that another task of a client sends.
+const SEND_POLL: Duration = Duration::from_millis(1);
+
+/// Returns whether a result that the calling client has just got shows that its server works. An
+/// error does if it is a reply, unlike a timeout or a refused connection.
+pub(in crate::execution) fn is_answer(result: &Answered) -> bool {
+    let last_read = || control::traffic(kernel::here()?).last_receive;
+    result.is_ok() || last_read().is_some_and(|at| kernel::now() <= at + REPLY_TIME)
+}
+
+/// Waits until the calling client has sent something since the time `start`, and then for `delay`.
+async fn after_request(start: u64, delay: Duration) {
+    let last_send = || control::traffic(kernel::here()?).last_send;
+    let has_sent = || last_send().is_some_and(|at| at >= start);
+
+    while !has_sent() {
+        // A connection can take seconds, so the looks become rarer.
+        let waited = Duration::from_nanos(kernel::now() - start);
+        let mut pause = pin!(sleep(SEND_POLL.max(waited / 8)));
+        poll_fn(|cx| if has_sent() { Poll::Ready(()) } else { pause.as_mut().poll(cx) }).await;
+    }
+    if !delay.is_zero() {
+        sleep(delay).await;
+    }
+}
 
 impl SharedRun {
     /// Takes the history so far.
@@ -95,11 +126,11 @@ impl SharedRun {
         let mut process = u32::from(id);
         let mut stragglers = Stragglers::default();
         while let Some(call) = stragglers.beside(self.next_call(id)).await {
-            let crash = self.crash_in(call.id).filter(|after| *after < give_up);
+            let crash = self.crash_in(call.id).filter(|(_, after)| *after < give_up);
             let number = self.begin(&call, process, &workload);
             let mut attempts = Attempts::start(&self, &workload, &call);
-            let outcome = timeout(crash.unwrap_or(give_up), attempts.outcome());
-            let result = if let Ok(result) = stragglers.beside(outcome).await {
+            let outcome = self.await_outcome(&call, attempts.outcome(), crash, give_up);
+            let result = if let Some(result) = stragglers.beside(outcome).await {
                 stragglers.adopt(attempts, give_up);
                 result
             } else {
@@ -111,6 +142,7 @@ impl SharedRun {
                 }
                 Err(Failure::Info(NO_ANSWER.into()))
             };
+            self.state().note_answer(&call, is_answer(&result));
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);
             self.state().finish_call(call.id, is_answered);
@@ -122,8 +154,39 @@ impl SharedRun {
         state.notify();
     }
 
-    /// Returns how long after the start of this call its client crashes, if it does.
-    fn crash_in(&self, id: u32) -> Option<Duration> {
+    /// Returns a call's outcome, or `None` if its client crashes or gives up first.
+    async fn await_outcome(
+        &self,
+        call: &Call<Data>,
+        outcome: impl Future<Output = Answered>,
+        crash: Option<(u32, Duration)>,
+        give_up: Duration,
+    ) -> Option<Answered> {
+        let Some((fault, after)) = crash.filter(|_| self.state().settings().hangs_up_early) else {
+            return timeout(crash.map_or(give_up, |(_, after)| after), outcome).await.ok();
+        };
+
+        // The outcome is polled first, so that a request which it sends is seen at once.
+        let mut outcome = pin!(outcome);
+        let mut hang_up = pin!(after_request(kernel::now(), after));
+        let first = poll_fn(|cx| match outcome.as_mut().poll(cx) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending => hang_up.as_mut().poll(cx).map(|()| None),
+        });
+
+        let result = timeout(give_up, first).await.ok()?;
+        if result.is_none() {
+            let mut state = self.state();
+            let client = state.client(call.client);
+            let text = || "the client hangs up right after its request".to_owned();
+            state.note(EventKind::Fault, client, Some(Origin::Fault(fault)), &fault, text);
+            state.collector.add(Fact::Variation(Variation::EarlyHangUp));
+        }
+        result
+    }
+
+    /// Returns the id and the delay of the fault that crashes this call's client, if it has one.
+    fn crash_in(&self, id: u32) -> Option<(u32, Duration)> {
         let plan = &mut self.state().faults.plan;
         let mut faults = plan.of_call(id).into_iter();
         let (index, after) = faults.find_map(|index| match plan.fault(index).kind {
@@ -134,7 +197,7 @@ impl SharedRun {
             return None;
         }
         plan.strike(index);
-        Some(after)
+        Some((plan.fault(index).id, after))
     }
 
     pub(in crate::execution) fn begin(
@@ -206,6 +269,13 @@ impl SharedRun {
 }
 
 impl State {
+    fn note_answer(&mut self, call: &Call<Data>, is_answered: bool) {
+        match is_answered {
+            true => self.answers.add(call.to, call.id, self.faults.healed),
+            false => self.answers.add_silence(),
+        }
+    }
+
     /// Records that the clients start. That ends the run that only collects declarations.
     pub(in crate::execution) fn start_workload(&mut self, workload: Workload) {
         self.allow_faults();

@@ -102,6 +102,14 @@ impl State {
             delay: Duration::from_micros(stepping.delay_us.into()),
         });
 
-        Schedule { one_in, is_slow, load, stepping, preemptions: own.map(convert).collect() }
+        let is_busy = choices.busy && client.is_none() && !self.faults.are_over();
+        Schedule {
+            one_in,
+            is_slow,
+            is_busy,
+            load,
+            stepping,
+            preemptions: own.map(convert).collect(),
+        }
     }
 }

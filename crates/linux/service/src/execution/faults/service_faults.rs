@@ -126,7 +126,8 @@ impl State {
             .insert(id, Started { kind: effect.kind(), is_scripted, has_hit: false });
         let (mut down, is_job) = (Duration::ZERO, machine.is_job_running == Some(true));
         match effect {
-            // The kernel logs when these two take effect.
+            // The kernel logs when these three take effect.
+            Effect::SmallBuffers => return control::shrink_buffers(machine.id, id),
             Effect::Break { phase, nth, breakage } => {
                 let ends = (machine.id, peer);
                 control::break_connection(ConnectionFault {
@@ -294,14 +295,17 @@ impl State {
     }
 
     /// Describes the case's faults whose moments have not come. A fault on a name needs no lookup,
-    /// and a stall no sync.
+    /// a stall no sync, and small buffers no long message.
     pub(in crate::execution) fn missed_service_faults(&self) -> Vec<String> {
         let mut faults = self.service_faults();
         faults.retain(|(_, fault)| {
             let started = self.service.started.get(&fault.id);
             !started.is_some_and(|started| {
                 started.has_hit
-                    || matches!(started.kind, ServiceKind::Dns | ServiceKind::StalledSync)
+                    || matches!(
+                        started.kind,
+                        ServiceKind::Dns | ServiceKind::StalledSync | ServiceKind::SmallBuffers
+                    )
             })
         });
         let describe = |(node, fault): (_, ServiceFault)| fault.effect.describe(&self.name(node));
@@ -327,9 +331,10 @@ impl State {
         let is_checked = !required.is_empty() || has_requests && is_set;
         let Some(case) = self.case.as_ref().filter(|_| is_checked) else { return };
         let kinds = self.service.injected.and(self.faults.plan.effects()).and(case.network.fates());
-        let is_disturbed = case.nodes.iter().any(|config| config.choices.slow)
-            || self.collector.facts.contains(&Fact::IoError)
-            || has_requests && self.has_stalled();
+        let is_disturbed =
+            case.nodes.iter().any(|config| config.choices.slow || config.choices.busy)
+                || self.collector.facts.contains(&Fact::IoError)
+                || has_requests && self.has_stalled();
         // A test need not wait for its servers' first start. Requests begin only after that.
         let is_starting =
             !has_requests && kinds.is_empty() && self.clients.operations.succeeded == 0;

@@ -11,6 +11,9 @@ use world::TraceEvent;
 /// The maximum number of stray paths to report for one case.
 const MAX_STRAY_PATHS: usize = 5;
 
+/// The maximum number of statics to name.
+const MAX_STATICS: usize = 4;
+
 /// Substrings of the errors that libraries report when a global is initialized twice.
 const SET_TWICE: [&str; 5] = [
     "global default trace dispatcher has already been set",
@@ -42,6 +45,26 @@ impl State {
         ))
     }
 
+    /// Returns the line of a failure's message about the user's statics, if processes have shared
+    /// any that have changed.
+    pub(in crate::execution) fn note_on_statics(&self) -> String {
+        let has_restart = self.machines.iter().any(|machine| machine.lives > 1);
+        let effect = match self.collector.closures {
+            0 | 1 => return String::new(),
+            _ if has_restart => "a node restarted, but these statics kept their values",
+            _ => "several nodes shared these statics",
+        };
+
+        let statics = kernel::changed_statics(&own_crates());
+        let Some(shown) = statics.chunks(MAX_STATICS).next() else { return String::new() };
+        let more = if statics.len() > shown.len() { ", …" } else { "" };
+        format!(
+            "\n  note     {effect}: {}{more}. To rule them out as the cause, start the service's \
+             binary with `machine.run`",
+            shown.join(", ")
+        )
+    }
+
     /// Records each path that a node has changed outside its folder.
     pub(in crate::execution) fn add_stray_writes(&mut self) {
         let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
@@ -65,4 +88,15 @@ impl State {
             events.push(event.into());
         }
     }
+}
+
+/// Returns the names of the test's crate and of its package's library, as cargo chooses them.
+#[expect(clippy::disallowed_methods, reason = "only a note depends on the variable")]
+fn own_crates() -> Vec<String> {
+    let program = std::env::args().next().unwrap_or_default();
+    let file = program.rsplit('/').next().unwrap_or_default();
+    let test = file.rsplit_once('-').map_or(file, |(name, _hash)| name).to_owned();
+
+    let names = std::env::var("CARGO_PKG_NAME").into_iter().chain([test]);
+    names.map(|name| name.replace('-', "_")).collect()
 }

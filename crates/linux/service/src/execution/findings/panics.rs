@@ -24,7 +24,7 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 /// The most lines of a panic's message that go into its machine's log.
 const MAX_LOGGED_LINES: usize = 8;
@@ -146,10 +146,13 @@ pub(in crate::execution) fn block_on<T>(
     runtime: &mut Builder,
     main: impl Future<Output = T>,
 ) -> Option<T> {
-    match runtime.enable_all().on_thread_park(install).build() {
-        Ok(runtime) => runtime.block_on(supervise(main)),
-        Err(error) => panic!("tokio's runtime cannot be created: {error}"),
-    }
+    build(runtime).block_on(supervise(main))
+}
+
+/// Builds a runtime that keeps the harness's panic hook in place.
+pub(in crate::execution) fn build(runtime: &mut Builder) -> Runtime {
+    let built = runtime.enable_all().on_thread_park(install).build();
+    built.unwrap_or_else(|error| panic!("tokio's runtime cannot be created: {error}"))
 }
 
 /// Runs the main future of a node, a client or the body. Returns `None` if it panics.
@@ -176,11 +179,14 @@ pub(in crate::execution) async fn supervise<T>(future: impl Future<Output = T>) 
     .await
 }
 
-/// Returns whether a panic has failed the run. If one does later, `body` is woken.
-pub(in crate::execution) fn has_failed(body: &Waker) -> bool {
-    let mut panics = panics();
-    panics.body = Some(body.clone());
-    panics.failure.is_some()
+/// Returns whether a panic has failed the run.
+pub(in crate::execution) fn has_failed() -> bool {
+    panics().failure.is_some()
+}
+
+/// Sets the task to wake when a panic fails the run.
+pub(in crate::execution) fn wake_on_failure(body: &Waker) {
+    panics().body = Some(body.clone());
 }
 
 impl State {

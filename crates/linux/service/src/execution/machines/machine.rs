@@ -1,8 +1,8 @@
 //! Creates a node's machine, and starts its process.
 
 use super::exits::Exit;
-use crate::evidence::Fact;
-use crate::execution::findings::panics::block_on;
+use super::runtimes;
+use crate::evidence::{Fact, Variation};
 use crate::execution::state::agenda::Due;
 use crate::execution::state::machine::{Code, Damage, Machine, Scripted};
 use crate::execution::state::{SharedRun, State, ip};
@@ -11,7 +11,6 @@ use crate::workload::Life;
 use kernel::control;
 use node::NodeId;
 use std::collections::BTreeMap;
-use tokio::runtime::Builder;
 use world::parts::{Host, OriginId, Tag, nanos};
 use world::{EventKind, Origin};
 
@@ -95,17 +94,23 @@ impl SharedRun {
     fn live(&self, id: NodeId, life: &Life) {
         self.state().machines[id.index()].lives += 1;
         let address = self.address(id);
-        let runtime = &mut match self.options().multi_thread {
-            true => Builder::new_multi_thread(),
-            false => Builder::new_current_thread(),
-        };
-        if let Some(why) = block_on(runtime.worker_threads(2), async { life(address).await }) {
+        let runtime = &mut runtimes::builder(self.state().choose_flavor());
+        if let Some(why) = self.run_main(id, runtime, async { life(address).await }) {
             kernel::uninterrupted(|| self.ended(id, Exit::of_closure(why)));
         }
     }
 }
 
 impl State {
+    /// Returns whether a closure gets the multi-thread runtime.
+    fn choose_flavor(&mut self) -> bool {
+        let is_varied = self.settings().multi_thread && !self.options.has_flavor;
+        if is_varied {
+            self.collector.add(Fact::Variation(Variation::MultiThread));
+        }
+        is_varied || self.options.multi_thread
+    }
+
     /// Creates a node's machine, with an empty disk.
     pub(in crate::execution) fn build(&mut self, node: usize) {
         let name = role(&self.names, NodeId(node as u16));
@@ -123,6 +128,7 @@ impl State {
             upgrade: None,
             is_upgraded: None,
             lives: 0,
+            runtime: Default::default(),
             was_ready: false,
             damage: Damage::default(),
             stalls: BTreeMap::new(),

@@ -23,5 +23,6 @@ mod losses;
 pub(super) mod machine;
 pub(super) mod readiness;
 mod restarts;
+pub(super) mod runtimes;
 pub(super) mod setup;
 pub(super) mod stops;

@@ -59,7 +59,7 @@ fn transfer(at_ms: u64, from: u16, to: u16, is_send: bool) -> Transfer {
         at: at_ms * MILLISECOND,
         is_send,
         is_traced: true,
-        message: kernel::Message { stream: 0, bytes: 0..1 },
+        message: kernel::Message { stream: 0, bytes: 0..1, is_all_that_arrived: false },
         text: String::new(),
         excerpt: None,
         address: Address { from: NodeId(from), to: NodeId(to), origin: Origin::Heal, nth: 1 },

@@ -7,6 +7,7 @@ use kernel::{Loss, Program, control};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::task::Waker;
 use std::time::Duration;
 use world::parts::Host;
 
@@ -15,6 +16,15 @@ use world::parts::Host;
 pub(in crate::execution) enum Code {
     Closure(Life),
     Program(Program),
+}
+
+/// The harness's hold on a closure's runtime. To *dismantle* that is to drop all its tasks, which
+/// shows where they were waiting.
+#[derive(Default)]
+pub(in crate::execution) struct Runtime {
+    /// Wakes its main future, while that runs.
+    pub(in crate::execution) waker: Option<Waker>,
+    pub(in crate::execution) is_dismantled: bool,
 }
 
 /// A node's machine, and the state of its process.
@@ -37,6 +47,7 @@ pub(in crate::execution) struct Machine {
     pub(in crate::execution) is_upgraded: Option<bool>,
     /// The number of its closures that have begun to run.
     pub(in crate::execution) lives: u32,
+    pub(in crate::execution) runtime: Runtime,
     /// Whether its first start is over.
     pub(in crate::execution) was_ready: bool,
     pub(in crate::execution) damage: Damage,

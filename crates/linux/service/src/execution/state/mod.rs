@@ -7,6 +7,7 @@
 //! - `machine`: a node's machine and its process
 //! - `contained`: a container
 //! - `clients`: their calls and their history
+//! - `liveness`: which servers have answered them
 //! - `faults`: the planned and the injected faults
 //! - `body`: the script, the setup steps, and a solo test's result
 //! - `driven`: what a trial from a `tribunal.toml` has recorded
@@ -23,6 +24,7 @@ pub(super) mod driven;
 pub(super) mod failovers;
 pub(super) mod faults;
 pub(super) mod invariants;
+pub(super) mod liveness;
 pub(super) mod machine;
 pub(super) mod order;
 pub(super) mod trace;
@@ -44,6 +46,7 @@ use explorer::engine::Disk;
 use faults::{Adversary, ServiceFaults};
 use invariants::Invariants;
 use kernel::{Image, control};
+use liveness::Answers;
 use machine::Machine;
 use node::NodeId;
 use order::{Binding, Decisions};
@@ -79,6 +82,7 @@ pub(super) struct State {
     pub(super) names: Vec<Name>,
     pub(super) machines: Vec<Machine>,
     pub(super) clients: Clients,
+    pub(super) answers: Answers,
     pub(super) script: Script,
     pub(super) solo: Solo,
     pub(super) agenda: Agenda,
@@ -141,6 +145,7 @@ impl SharedRun {
             names: case.map_or_else(Vec::new, |case| names(&case.nodes)),
             machines: Vec::new(),
             clients: Clients::new(clients),
+            answers: Answers::default(),
             script: Script::new(case),
             solo: Solo::default(),
             agenda: Agenda::default(),
@@ -383,6 +388,7 @@ impl State {
     pub(super) fn set_down(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
         machine.up = false;
+        machine.runtime.waker = None;
         self.waiting.retain(|(owner, _)| *owner != Some(machine.id));
     }
 

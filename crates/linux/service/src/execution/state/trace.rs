@@ -6,6 +6,7 @@
 //! only after a run that is shown.
 
 use crate::scenario::event::EventData;
+use checkers::Verdict;
 use explorer::engine::Meaning;
 use kernel::{Excerpt, Excerpts, Message, Record, Unsynced, long_list};
 use node::NodeId;
@@ -50,6 +51,10 @@ pub(in crate::execution) struct Trace {
     hasher: world::parts::Trace,
     /// The events so far, without the kernel's pending records.
     pub(in crate::execution) events: Vec<RunEvent>,
+    /// When the trace has ended, and the verdict then. Nothing later is recorded or judged.
+    pub(in crate::execution) closed: Option<(u64, Verdict)>,
+    /// The unfinished futures that were dropped, once a run that is shown has ended.
+    pub(in crate::execution) dropped: Vec<kernel::DroppedFuture>,
     /// An empty list, which is exchanged for that of the pending records.
     pub(in crate::execution) spare_records: Vec<Record>,
     /// The number of sends by nodes.

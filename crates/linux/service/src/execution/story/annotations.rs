@@ -25,6 +25,10 @@ impl State {
     ) {
         self.add_rereads(events, lookups);
         self.add_hangups(events);
+        if !self.options.client_kind.is_system() {
+            self.add_partial_reads(events);
+            self.add_dropped_futures(events);
+        }
         self.add_claims(events, verdict);
         self.mark_cited(events, verdict);
         self.tag_holds(events);

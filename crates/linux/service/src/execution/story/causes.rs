@@ -101,7 +101,7 @@ impl<'a> Sent<'a> {
     }
 
     /// Gives a receive the origin and the number of its send.
-    fn receive(&self, Message { stream, bytes }: &Message, event: &mut TraceEvent) {
+    fn receive(&self, Message { stream, bytes, .. }: &Message, event: &mut TraceEvent) {
         let mut sends = self.ends.range((*stream, bytes.end)..=(*stream, u64::MAX));
         let Some(((_, end), (cause, nth, whole))) = sends.next() else { return };
         // A message arrives with its last byte.
@@ -125,7 +125,7 @@ pub(in crate::execution) fn mark_late(
         .map(|transfer| ((transfer.message.stream, transfer.message.bytes.end), transfer.at))
         .collect();
     for send in transfers.iter_mut().filter(|transfer| transfer.is_send) {
-        let Message { stream, bytes } = &send.message;
+        let Message { stream, bytes, .. } = &send.message;
         let note = match read.range((*stream, bytes.start + 1)..=(*stream, u64::MAX)).next() {
             Some((_, at)) if *at > send.at + usual => format!("read only at {}", time(*at)),
             None if send.at < until => "never read".to_owned(),

@@ -12,7 +12,7 @@ use crate::scenario::{anchors, faults};
 use explorer::engine::Meaning;
 use node::NodeId;
 use std::collections::BTreeSet;
-use world::parts::{AnyKind, Tag, fault_word};
+use world::parts::{AnyKind, ServiceKind, Tag, fault_word};
 use world::{EventKind, FaultKind, Origin, TraceEvent};
 
 impl State {
@@ -42,14 +42,15 @@ impl State {
     }
 
     /// Adds its kind to the first event of each fault of a system, unless the text has that word.
+    /// In a Rust test, only the line of a full buffer needs that.
     pub(in crate::execution) fn name_faults(&self, events: &mut [RunEvent]) {
-        if !self.options.client_kind.is_system() {
-            return;
-        }
+        let needs_name = |kind: &AnyKind| {
+            self.options.client_kind.is_system() || *kind == ServiceKind::SmallBuffers.into()
+        };
 
         let mut named = BTreeSet::new();
         for event in events.iter_mut().filter(|event| event.what == EventKind::Fault) {
-            let Some(kind) = self.fault_kind(event) else { continue };
+            let Some(kind) = self.fault_kind(event).filter(needs_name) else { continue };
             let word = fault_word(kind.name());
             let is_said = event.text.replace(' ', "_").contains(word);
             if named.insert(event.origin) && !is_said {

@@ -1,6 +1,7 @@
 //! Finds the connections that have ended with a request unanswered, and the requests that were sent
 //! again after that. Only stories use this.
 
+use super::cancellations::insert_mark;
 use crate::execution::state::State;
 use crate::execution::state::trace::{RunEvent, Transfer};
 use crate::scenario::event::EventData;
@@ -67,13 +68,15 @@ pub(in crate::execution) fn mark_resent(events: &mut [RunEvent], transfers: &mut
 }
 
 impl State {
-    /// Adds an event for each connection that a server closes, or that times out, while a request
-    /// is unanswered.
+    /// Adds an event for each connection that ends while a request is unanswered.
     pub(in crate::execution) fn add_hangups(&self, events: &mut Vec<RunEvent>) {
         let mut waiting = unanswered(&self.trace.transfers);
         for &Closing { at, machine, peer, stream, verb } in &self.trace.closings {
             let (number, is_server) = connection(stream);
-            let is_shown = waiting.remove(&number).is_some() && (is_server || verb == "times out");
+            let is_unanswered = waiting.remove(&number).is_some();
+            // A system's trace shows the end of the client's command instead.
+            let is_hang_up = !is_server && verb != "times out";
+            let is_shown = is_unanswered && !(is_hang_up && self.options.client_kind.is_system());
             let Some(node) = self.column(machine).filter(|_| is_shown) else { continue };
             let index = events.partition_point(|event| event.at <= at);
             let mut recent =
@@ -81,6 +84,11 @@ impl State {
             if recent.any(|event| event.node == node && event.what == EventKind::Fault) {
                 continue;
             }
+            if is_hang_up {
+                insert_mark(events, at, node, format!("hangs up on {}", self.peer_name(peer)));
+                continue;
+            }
+
             let text = format!("{verb} its connection with {}", self.peer_name(peer));
             let mut trace = TraceEvent::new(at, node, EventKind::Mark, text);
             let own = events[..index].iter().rfind(|event| event.node == node);

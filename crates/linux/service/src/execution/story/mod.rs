@@ -7,6 +7,8 @@
 //! - `messages`: decodes the bytes that were sent
 //! - `json`: shortens the messages and records that are JSON
 //! - `hangups`: requests that lose their connection
+//! - `cancellations`: messages that arrive in parts, and futures that are dropped
+//! - `stuck`: the awaits at which tasks wait for good
 //! - `repeats`: merges repeated file events in the trace
 //! - `transactions`: merges those of SQLite
 //! - `annotations`: adds the details that only a report needs
@@ -16,6 +18,7 @@
 //! - `start_logs`: explains a first run that has failed
 
 pub(super) mod annotations;
+mod cancellations;
 pub(super) mod causes;
 mod fault_lengths;
 pub(super) mod fault_names;
@@ -26,4 +29,5 @@ pub(super) mod messages;
 pub(super) mod records;
 pub(super) mod repeats;
 pub(super) mod start_logs;
+pub(super) mod stuck;
 mod transactions;

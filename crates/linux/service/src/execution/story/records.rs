@@ -8,6 +8,7 @@ use crate::execution::state::State;
 use crate::execution::state::machine::Code;
 use crate::execution::state::trace::{Carrier, RunEvent, Transfer};
 use crate::scenario::event::EventData;
+use checkers::Verdict;
 use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
@@ -41,6 +42,9 @@ impl State {
     /// Moves the kernel's pending records into the trace.
     pub(in crate::execution) fn catch_up(&mut self) {
         let mut records = control::exchange_records(std::mem::take(&mut self.trace.spare_records));
+        if self.trace.closed.is_some() {
+            records.clear();
+        }
         for record in records.drain(..) {
             self.add_record(record);
         }
@@ -78,7 +82,7 @@ impl State {
                 self.note_injection_at(at, world::FaultKind::Pause.into(), &[], false);
                 (EventKind::Fault, None)
             }
-            Activity::Break(id) | Activity::Lookup(id) => {
+            Activity::Break(id) | Activity::Lookup(id) | Activity::FullBuffer(id) => {
                 origin = Some(Origin::Fault(id));
                 if let Some((one, other)) = node.zip(peer)
                     && self.options.client_kind.is_system()
@@ -247,7 +251,16 @@ impl State {
         events
     }
 
+    /// Ends the trace, if that has not happened. The run's verdict is then `verdict`.
+    pub(in crate::execution) fn close_trace(&mut self, verdict: &Verdict) {
+        self.catch_up();
+        self.trace.closed.get_or_insert_with(|| (kernel::now(), verdict.clone()));
+    }
+
     fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
+        if self.trace.closed.is_some() {
+            return;
+        }
         event.incarnation =
             self.machines.get(event.node.index()).map_or(0, |machine| machine.incarnation);
         self.trace.push(event, about);

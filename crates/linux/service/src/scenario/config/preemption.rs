@@ -1,6 +1,6 @@
 //! The preemptions of a case, and the draw of those that fall between two instructions.
 
-use super::Config;
+use super::{Config, Settings};
 use crate::kinds::pick;
 use crate::scenario::{Service, ServiceCase};
 use node::{Rng, mix};
@@ -140,6 +140,8 @@ pub(crate) fn draw_stepping(case: &mut ServiceCase, service: &Service) {
     let one_in = match (service.runs_programs, service.is_solo) {
         (true, true) => 3,
         (true, false) => 6,
+        // A runtime's workers are nearly always rivals, so such a case uses its whole budget.
+        (false, _) if Settings::of(&case.nodes).multi_thread => 60,
         (false, _) => 12,
     };
     if !(service.is_solo || may_pause) || rng.below(one_in) > 0 {

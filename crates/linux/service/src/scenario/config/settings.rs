@@ -46,6 +46,10 @@ pub(crate) struct Settings {
     pub(crate) solo: bool,
     /// How long a system call takes, unless that is the kernel's default.
     pub(crate) call_time_ns: Option<u32>,
+    /// Whether closures have tokio's multi-thread runtime, unless the test chooses a flavor.
+    pub(crate) multi_thread: bool,
+    /// Whether the time of a client's crash counts from its call's first send.
+    pub(crate) hangs_up_early: bool,
 }
 
 /// A change in how cases run. Those that were saved before it keep the old behavior.
@@ -65,13 +69,15 @@ pub(crate) enum Rule {
     AioProbes,
     /// A Rust test's digest has only the bytes of short messages. Before, it had their texts too.
     DeferredTexts,
+    /// A Rust test's servers must answer again, and close the connections that clients have left.
+    FinalChecks,
 }
 
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
+            Self::FinalChecks => 6,
             Self::SamplesEveryServer | Self::DeferredTexts => 5,
-
             Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,
         }
     }
@@ -103,6 +109,10 @@ pub(super) struct SavedSettings {
     solo: bool,
     #[serde(skip_serializing_if = "is_default")]
     call_time_ns: Option<u32>,
+    #[serde(skip_serializing_if = "is_default")]
+    multi_thread: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    hangs_up_early: bool,
     /// Has no effect. Some saved cases and shard results have this key, and must still open.
     #[serde(skip_serializing_if = "is_default")]
     shortcuts: bool,
@@ -115,7 +125,7 @@ impl Settings {
     /// the short sleeps of programs had no timer slack, and `io_setup` failed with `ENOSYS`. Before
     /// 4, each client of `[requests]` had its own address, a request was repeated before the late
     /// reading, and no read was an effect. Later changes are each a [`Rule`].
-    pub(crate) const REVISION: u32 = 5;
+    pub(crate) const REVISION: u32 = 6;
 
     /// Returns whether the case was drawn under a rule.
     pub(crate) fn follows(self, rule: Rule) -> bool {
@@ -141,6 +151,8 @@ impl Settings {
             date_delay_s: case.date_delay_s,
             solo: case.solo,
             call_time_ns: case.call_time_ns,
+            multi_thread: case.multi_thread,
+            hangs_up_early: case.hangs_up_early,
         }
     }
 
@@ -175,6 +187,8 @@ impl Settings {
             date_delay_s: settings.date_delay_s,
             solo: settings.solo,
             call_time_ns: settings.call_time_ns,
+            multi_thread: settings.multi_thread,
+            hangs_up_early: settings.hangs_up_early,
             shortcuts: false,
         };
     }

@@ -17,6 +17,8 @@ const KEY: u64 = u64::from_be_bytes(*b"outages!");
 pub(crate) const FIRST_ID: u32 = 50_000;
 /// The time in which a machine is assumed to start if the first run has not waited for it.
 const SHORT_START: Duration = Duration::from_millis(20);
+/// Small buffers hide no other bug, so one in this many cases has them beside its other faults.
+const SMALL_BUFFERS_ONE_IN: u64 = 4;
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
@@ -32,6 +34,7 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
         case.network = case.network.calm();
     }
     let mut kinds = ServiceKind::ALL.to_vec();
+    kinds.retain(|kind| *kind != ServiceKind::SmallBuffers);
     kinds.retain(|kind| !victims(case, service, *kind).is_empty());
     let has_others = !service.faults.without(Faults::SERVICE).is_empty();
     if kinds.is_empty() || has_others && rng.below(2) == 0 {
@@ -77,6 +80,12 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], s
             drawer.add_kind(node, kind);
         }
     }
+
+    if drawer.rng.below(SMALL_BUFFERS_ONE_IN) == 0 {
+        for node in victims(drawer.case, service, ServiceKind::SmallBuffers) {
+            drawer.add_kind(node, ServiceKind::SmallBuffers);
+        }
+    }
 }
 
 struct Drawer<'a> {
@@ -98,6 +107,9 @@ impl Drawer<'_> {
             ServiceKind::Upgrade => return self.add_rollouts(node),
             ServiceKind::Dns => return self.add_dns(node),
             ServiceKind::StalledSync => return self.add_stall(node),
+            ServiceKind::SmallBuffers => {
+                return self.add(node, (None, ms(0)), Effect::SmallBuffers);
+            }
             ServiceKind::Wipe => (Effect::Wipe, reach),
             ServiceKind::Reset | ServiceKind::HalfOpen => {
                 use Phase::{Accepted, Open, Reply, Request};

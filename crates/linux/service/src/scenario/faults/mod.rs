@@ -62,6 +62,8 @@ pub(crate) enum Effect {
     },
     /// Restarts the machine with its initial disk. One that is down keeps its planned start.
     Wipe,
+    /// Gives the machine's later connections small buffers.
+    SmallBuffers,
 }
 
 impl Effect {
@@ -76,6 +78,7 @@ impl Effect {
             Self::ClockStep { .. } => ServiceKind::ClockStep,
             Self::StalledSync { .. } => ServiceKind::StalledSync,
             Self::Wipe => ServiceKind::Wipe,
+            Self::SmallBuffers => ServiceKind::SmallBuffers,
         }
     }
 
@@ -107,6 +110,7 @@ impl Effect {
             // The scheduler decides the length later, and this text is part of the digest.
             Self::StalledSync { .. } => format!("syncs of {name} stall"),
             Self::Wipe => format!("restart of {name} with its initial disk"),
+            Self::SmallBuffers => format!("small buffers for the sockets of {name}"),
         }
     }
 
@@ -127,6 +131,7 @@ impl Effect {
             | Self::Deploy { .. }
             | Self::ClockStep { .. }
             | Self::StalledSync { .. }
+            | Self::SmallBuffers
             | Self::Wipe => Vec::new(),
         }
     }
@@ -178,7 +183,8 @@ pub(super) fn has_early_crash(nodes: &[Config]) -> bool {
     all(nodes).iter().any(|(_, fault)| fault.effect.kind() == ServiceKind::EarlyCrash)
 }
 
-/// Returns whether these are a case's only faults.
+/// Returns whether these are a case's only faults. Small buffers go with any others.
 pub(crate) fn are_alone(case: &ServiceCase) -> bool {
-    case.faults.is_empty() && !all(&case.nodes).is_empty()
+    let is_event = |(_, fault): &(_, ServiceFault)| fault.effect != Effect::SmallBuffers;
+    case.faults.is_empty() && all(&case.nodes).iter().any(is_event)
 }

@@ -10,6 +10,7 @@ mod quick;
 use super::anchors::{self, Anchor, Fit, Timeline};
 use super::config::{self, Settings};
 use super::{Service, ServiceCase, faults, starts, vary};
+use crate::evidence::Variation;
 use explorer::scenario::{Candidates, Pass};
 
 /// The most long preemptions to try in place of short ones.
@@ -80,11 +81,16 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Gives each setting its usual value, unless the failure needs the other.
+    /// Gives each setting its usual value, and ends each variation, unless the failure needs it.
     fn reset_settings(&mut self) {
         for name in config::values(&self.best.nodes).clone().keys() {
             let nodes = vary::reset(&self.best.nodes, name);
             self.offer(ServiceCase { nodes, ..self.best.clone() });
+        }
+        for variation in Variation::ALL {
+            let mut case = self.best.clone();
+            variation.remove(&mut case.nodes);
+            self.offer(case);
         }
     }
 

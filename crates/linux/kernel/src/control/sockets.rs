@@ -1,0 +1,27 @@
+//! The controls that tell whether a server still serves its clients, and that size its buffers.
+
+use crate::host::with_kernel;
+use crate::id::Id;
+use crate::machine::Traffic;
+use crate::net::Abandoned;
+
+/// Gives a machine's later TCP connections with other machines small buffers, until
+/// [`heal_network`](super::heal_network). The log has `fault` wherever that has an effect.
+pub fn shrink_buffers(machine: Id, fault: u32) {
+    with_kernel(|kernel| kernel.machines[machine.0].small_buffers = Some(fault));
+}
+
+/// Returns when a machine has last exchanged data with another.
+pub fn traffic(machine: Id) -> Traffic {
+    with_kernel(|kernel| kernel.machines[machine.0].traffic)
+}
+
+/// Returns the number of TCP connections that have been attempted so far.
+pub fn connection_count() -> usize {
+    with_kernel(|kernel| kernel.connection_count())
+}
+
+/// Returns the abandoned ones among the first `limit` TCP connections.
+pub fn abandoned_connections(limit: usize) -> Vec<Abandoned> {
+    with_kernel(|kernel| kernel.abandoned_connections(limit))
+}

@@ -1,0 +1,185 @@
+//! Finds out at which `await` a future was waiting when it was dropped.
+//!
+//! The drop code of an `async` block first looks at its state. If it is suspended, the code then
+//! drops the future that it awaits, under the line of that `await`, and next its variables. So the
+//! first line that the drop code reaches names the `await`. Drop code that runs within it belongs
+//! to an awaited future if it is called from that line, and otherwise to one in a variable.
+//!
+//! [`drops`](super::drops) records the drop code. An optimized build inlines most of it, so this
+//! needs an unoptimized package with line tables.
+
+mod places;
+
+use super::drops;
+use super::stacks::Stack;
+use super::threads::InKernel;
+use crate::id::{Id, ThreadId};
+use places::{Line, Places};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+/// The most instructions with which drop code chooses its state and begins to drop.
+pub(super) const MAX_STEPS: usize = 48;
+
+/// One call of the drop code of a closure or an `async` block.
+#[derive(Clone, Copy)]
+pub(super) struct Hit {
+    pub(super) machine: Id,
+    pub(super) thread: ThreadId,
+    pub(super) at: u64,
+    /// The start and the end of that code.
+    pub(super) function: (usize, usize),
+    pub(super) stack: Stack,
+    /// The offsets of its instructions up to its first call or its return, padded with zeros.
+    pub(super) steps: [u32; MAX_STEPS],
+    /// The first byte that they have loaded, which for an `async` block is its state.
+    pub(super) state: u8,
+}
+
+/// Why the drops of futures cannot be seen.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Unwatched {
+    /// The processor is not x86-64.
+    Processor,
+    /// The host does not let the process step itself, or change its code.
+    Host,
+    /// The executable has no symbols or no line tables.
+    Build,
+}
+
+impl fmt::Display for Unwatched {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Processor => "that needs x86-64",
+            Self::Host => "this host does not let the test set breakpoints in itself",
+            Self::Build => "the test was built without debug information",
+        })
+    }
+}
+
+/// The place of an `await`, and then those of its callers. Each is written as `src/lib.rs:7`.
+type Chain = Vec<String>;
+
+/// A future that was dropped while it waited in the user's code.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DroppedFuture {
+    /// The machine that has dropped it.
+    pub machine: Id,
+    /// Nanoseconds since the simulation started.
+    pub at: u64,
+    /// The chains at which it waited. A `select!` or a `join!` can have several.
+    pub awaits: Vec<Chain>,
+    /// The chains of the unfinished futures that it had in variables.
+    pub held: Vec<Chain>,
+    /// The place that has dropped it, unless that is in a library.
+    pub dropper: Option<String>,
+}
+
+/// Begins to record the futures that are dropped. Until [`take_dropped_futures`], no thread may be
+/// preempted between instructions. This does not change the run.
+///
+/// # Errors
+/// If this host or this build does not allow it.
+pub fn watch_drops() -> Result<(), Unwatched> {
+    let _inside = InKernel::enter();
+    drops::arm()
+}
+
+/// Ends [`watch_drops`], and returns the futures in the order of their drops. Paths are relative to
+/// `package` where they can be.
+///
+/// This changes later heap addresses, so call it only at the end of a run.
+pub fn take_dropped_futures(package: &Path) -> Vec<DroppedFuture> {
+    let _inside = InKernel::enter();
+    let hits = drops::take_hits();
+    let mut forest = Forest::new(&hits, package);
+
+    let mut futures = Vec::new();
+    for index in std::mem::take(&mut forest.roots) {
+        let mut held = Vec::new();
+        let awaits = forest.chains(index, &mut held);
+        if !awaits.is_empty() {
+            let hit = &hits[index];
+            let dropper = forest.places.dropper(hit).map(|line| forest.places.format(&line));
+            futures.push(DroppedFuture { machine: hit.machine, at: hit.at, awaits, held, dropper });
+        }
+    }
+    futures
+}
+
+impl Hit {
+    /// Iterates over the return addresses above the drop code, innermost first.
+    fn callers(&self) -> impl Iterator<Item = usize> {
+        let stack = self.stack.iter().copied().take_while(|address| *address != 0);
+        stack.skip_while(|address| *address != self.function.0).skip(1)
+    }
+}
+
+/// A hit, and the indices of those within it.
+struct Node {
+    /// Its `await`, if it is a suspended `async` block of the user's.
+    place: Option<Line>,
+    awaited: Vec<usize>,
+    held: Vec<usize>,
+}
+
+/// The hits, each within the one whose drop code has caused it.
+struct Forest<'a> {
+    places: Places<'a>,
+    nodes: Vec<Node>,
+    roots: Vec<usize>,
+}
+
+impl<'a> Forest<'a> {
+    fn new(hits: &[Hit], package: &'a Path) -> Self {
+        let mut places = Places::new(package, hits);
+        let mut nodes: Vec<Node> = Vec::new();
+        let mut roots = Vec::new();
+
+        // The latest hit of each function, by thread and by the function's start.
+        let mut latest: BTreeMap<_, usize> = BTreeMap::new();
+        for (index, hit) in hits.iter().enumerate() {
+            nodes.push(Node { place: places.await_of(hit), awaited: Vec::new(), held: Vec::new() });
+
+            let enclosing = |address: usize| {
+                let (_, &outer) =
+                    latest.range((hit.thread, 0)..(hit.thread, address)).next_back()?;
+                (address <= hits[outer].function.1).then_some((outer, address))
+            };
+            if let Some((outer, address)) = hit.callers().find_map(enclosing) {
+                let Node { place, awaited, held } = &mut nodes[outer];
+                let is_held =
+                    place.is_some() && places.in_drop_code(&hits[outer], address) != *place;
+                if is_held { held.push(index) } else { awaited.push(index) }
+            } else {
+                roots.push(index);
+            }
+            latest.insert((hit.thread, hit.function.0), index);
+        }
+        Self { places, nodes, roots }
+    }
+
+    /// Returns the chains of the futures that a node awaits, and adds the held ones to `held`.
+    fn chains(&self, index: usize, held: &mut Vec<Chain>) -> Vec<Chain> {
+        let node = &self.nodes[index];
+        let mut chains = Vec::new();
+        for inner in &node.awaited {
+            chains.extend(self.chains(*inner, held));
+        }
+        for inner in &node.held {
+            let unfinished = self.chains(*inner, held);
+            held.extend(unfinished);
+        }
+
+        let Some(place) = &node.place else { return chains };
+        if chains.is_empty() {
+            chains.push(Vec::new());
+        }
+        let place = self.places.format(place);
+        for chain in chains.iter_mut().filter(|chain| chain.last() != Some(&place)) {
+            chain.push(place.clone());
+        }
+        chains
+    }
+}

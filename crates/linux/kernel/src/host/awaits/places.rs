@@ -1,0 +1,229 @@
+//! Maps the addresses in and around drop code to the user's lines.
+//!
+//! rustc gives drop code the right line numbers. But in an `async` block without variables, it
+//! pairs them with the file of `drop_in_place`. So the file is taken from the block's *home*: the
+//! function that polls it, whose symbol has the block's name.
+
+use super::Hit;
+use crate::host::stacks::resolve;
+use crate::os::executable::{Symbol, contains, for_each_symbol, suspension};
+use crate::sources::is_user_source;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+/// The lower states of an `async` block are: not begun, finished, and panicked.
+const FIRST_SUSPENDED_STATE: u8 = 3;
+/// The most lines of a `select!` in which a branch is looked for.
+const MAX_SELECT_LINES: usize = 60;
+
+/// A line of a source file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Line {
+    file: PathBuf,
+    number: u32,
+}
+
+/// A closure or an `async` block of the user's.
+struct Home {
+    file: PathBuf,
+    /// The name of the function that has it.
+    function: String,
+}
+
+pub(super) struct Places<'a> {
+    package: &'a Path,
+    /// By the start of their drop code.
+    homes: BTreeMap<usize, Home>,
+    /// The lines at each return address, innermost first. All but the last are inlined.
+    lines: BTreeMap<usize, Vec<Line>>,
+    /// By the start of a block's drop code, and its state.
+    awaits: BTreeMap<(usize, u8), Option<Line>>,
+    texts: BTreeMap<PathBuf, String>,
+}
+
+impl<'a> Places<'a> {
+    pub(super) fn new(package: &'a Path, hits: &[Hit]) -> Self {
+        let mut places = Self {
+            package,
+            homes: BTreeMap::new(),
+            lines: BTreeMap::new(),
+            awaits: BTreeMap::new(),
+            texts: BTreeMap::new(),
+        };
+
+        let suspended = hits.iter().filter(|hit| hit.state >= FIRST_SUSPENDED_STATE);
+        let mut starts = BTreeSet::from_iter(suspended.map(|hit| hit.function.0));
+        starts.retain(|start| !places.at(start + 1).is_empty());
+        for (start, (name, poll)) in find_polls(&starts) {
+            let Some(Line { file, .. }) = places.outermost(poll + 1) else { continue };
+            let function = name.rsplit("::").find(|part| !part.starts_with('{'));
+            if let Some(function) = function.filter(|_| is_user_source(&file)) {
+                places.homes.insert(start, Home { file, function: function.to_owned() });
+            }
+        }
+        places
+    }
+
+    fn at(&mut self, address: usize) -> &[Line] {
+        self.lines.entry(address).or_insert_with(|| {
+            let sources = resolve(address).into_iter().filter_map(|frame| frame.source);
+            sources.map(|(file, number)| Line { file, number }).collect()
+        })
+    }
+
+    fn outermost(&mut self, address: usize) -> Option<Line> {
+        self.at(address).last().cloned()
+    }
+
+    /// Returns the user's line at a return address in a hit's drop code.
+    pub(super) fn in_drop_code(&mut self, hit: &Hit, address: usize) -> Option<Line> {
+        let line = self.outermost(address)?;
+        if is_user_source(&line.file) {
+            return Some(line);
+        }
+
+        let entry = self.outermost(hit.function.0 + 1)?;
+        let Home { file, .. } = self.homes.get(&hit.function.0)?;
+        (line.file == entry.file && line != entry).then(|| Line { file: file.clone(), ..line })
+    }
+
+    /// Iterates over the text of a file from a line on.
+    fn text_from(&mut self, Line { file, number }: &Line) -> impl Iterator<Item = &str> {
+        let read = || std::fs::read_to_string(file).unwrap_or_default();
+        let text = self.texts.entry(file.clone()).or_insert_with(read);
+        text.lines().skip((*number as usize).saturating_sub(1))
+    }
+
+    /// Returns the `await` at which a hit's future was suspended, if it was.
+    pub(super) fn await_of(&mut self, hit: &Hit) -> Option<Line> {
+        if hit.state < FIRST_SUSPENDED_STATE {
+            return None;
+        }
+
+        let key = (hit.function.0, hit.state);
+        if !self.awaits.contains_key(&key) {
+            let line = self.find_await(hit);
+            self.awaits.insert(key, line);
+        }
+        self.awaits[&key].clone()
+    }
+
+    fn find_await(&mut self, hit: &Hit) -> Option<Line> {
+        let steps = hit.steps.iter().take_while(|offset| **offset != 0);
+        let lines =
+            Vec::from_iter(steps.filter_map(|offset| {
+                self.in_drop_code(hit, hit.function.0 + *offset as usize + 1)
+            }));
+        let last = lines.last()?;
+
+        // A macro such as `select!` hides its awaits, and has its own line only here.
+        let text = self.text_from(last).next().unwrap_or_default();
+        if text.contains("await") || text.contains('!') {
+            return Some(last.clone());
+        }
+
+        // The awaited future needs no drop, so the code has gone on to the end of a scope.
+        let declared =
+            suspension(hit.function.0, hit.state).map(|(file, number)| Line { file, number });
+        declared.filter(|line| is_user_source(&line.file)).or(lines.first().cloned())
+    }
+
+    /// Returns the innermost of the user's lines that has led to a drop. For a `select!`, that is
+    /// the branch that names the dropped future's function, if one does.
+    pub(super) fn dropper(&mut self, hit: &Hit) -> Option<Line> {
+        let line = hit.callers().find_map(|address| {
+            self.at(address).iter().find(|line| is_user_source(&line.file)).cloned()
+        })?;
+
+        let Some(home) = self.homes.get(&hit.function.0) else { return Some(line) };
+        let call = format!("{}(", home.function);
+        let offset = branch_offset(self.text_from(&line), &call);
+        Some(Line { number: line.number + offset.unwrap_or(0) as u32, ..line })
+    }
+
+    pub(super) fn format(&self, Line { file, number }: &Line) -> String {
+        format!("{}:{number}", file.strip_prefix(self.package).unwrap_or(file).display())
+    }
+}
+
+/// If some lines begin with a `select!`, returns the index of its branch that has this call.
+fn branch_offset<'a>(lines: impl Iterator<Item = &'a str>, call: &str) -> Option<usize> {
+    let mut lines = lines.take(MAX_SELECT_LINES).peekable();
+    lines.peek().filter(|first| first.contains("select!"))?;
+    lines.position(|line| line.split_once("=>").is_some_and(|(future, _)| future.contains(call)))
+}
+
+/// Returns the name and the polling function of each block whose drop code has one of these starts.
+fn find_polls(starts: &BTreeSet<usize>) -> BTreeMap<usize, (String, usize)> {
+    let demangle = |name: &[u8]| format!("{:#}", backtrace::SymbolName::new(name));
+    if starts.is_empty() {
+        return BTreeMap::new();
+    }
+
+    let mut names = BTreeMap::new();
+    for_each_symbol(|Symbol { name, addresses, .. }| {
+        if starts.contains(&addresses.start)
+            && let Some((_, dropped)) = demangle(name).split_once('<')
+        {
+            names.insert(addresses.start, without_arguments(&dropped[..dropped.len() - 1]));
+        }
+    });
+
+    // Demangling is slow, so only symbols that mention one of those crates are tried.
+    let crate_of =
+        |name: &String| Some(name.trim_start_matches('<').split_once("::")?.0.to_owned());
+    let crates = BTreeSet::from_iter(names.values().filter_map(crate_of));
+    let mut functions = BTreeMap::new();
+    for_each_symbol(|Symbol { name, addresses, .. }| {
+        let is_closure = name.starts_with(b"_R") || contains(name, b"closure$u7d$$u7d$17h");
+        if is_closure && crates.iter().any(|own| contains(name, own.as_bytes())) {
+            functions.insert(without_arguments(&demangle(name)), addresses.start);
+        }
+    });
+
+    let with_poll = |(start, name): (usize, String)| {
+        let poll = *functions.get(&name)?;
+        Some((start, (name, poll)))
+    };
+    names.into_iter().filter_map(with_poll).collect()
+}
+
+/// Removes the type arguments from a path. A type's name has them, but a function's may not.
+fn without_arguments(path: &str) -> String {
+    let mut plain = String::new();
+    let mut depth = 0;
+    for character in path.replace("->", "").chars() {
+        match character {
+            '<' if depth > 0 || plain.ends_with(|c: char| c.is_alphanumeric() || c == '_') => {
+                depth += 1;
+            }
+            '>' if depth > 0 => depth -= 1,
+            _ if depth > 0 => {}
+            _ => plain.push(character),
+        }
+    }
+    plain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_blocks_name_matches_that_of_its_function() {
+        let plain = "<a::Shop as a::Api>::buy::{{closure}}";
+        assert_eq!(without_arguments(plain), plain);
+        assert_eq!(
+            without_arguments("<a::Shop<fn() -> u8> as a::Api>::buy<b::C<u8>>::{{closure}}"),
+            plain
+        );
+    }
+
+    #[test]
+    fn a_select_is_narrowed_to_its_branch() {
+        let lines = ["tokio::select! {", "_ = tick() => read(x),", "frame = read(x) => {}", "}"];
+        assert_eq!(branch_offset(lines.into_iter(), "read("), Some(2));
+        assert_eq!(branch_offset(lines.into_iter(), "write("), None);
+        assert_eq!(branch_offset(lines[1..].iter().copied(), "read("), None);
+    }
+}

@@ -1,0 +1,277 @@
+//! Records which futures are dropped, with a breakpoint at the drop code of each closure and
+//! `async` block. [`awaits`](super::awaits) explains the records.
+//!
+//! At a breakpoint, a thread saves its stack, and is single-stepped until it leaves that function.
+//! That allocates nothing and takes no virtual time, so the run stays the same. But a thread that
+//! is stepped for a preemption would see the breakpoints, so those two must not be combined.
+
+use super::awaits::{Hit, MAX_STEPS, Unwatched};
+use super::stacks::{self, MAX_FRAMES};
+use super::steps;
+use super::threads::{InKernel, current};
+use crate::id::Id;
+use crate::os::executable::{Symbol, contains, for_each_symbol};
+use crate::os::raw;
+use libc::{REG_RAX, REG_RIP, ucontext_t};
+use std::cell::Cell;
+use std::fmt::{self, Write as _};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The instruction `int3`.
+const BREAKPOINT: u8 = 0xcc;
+const PAGE: usize = 4096;
+const MAX_FUNCTIONS: usize = 16_384;
+/// Each hit takes about 0.2 ms. Later drops are not recorded.
+const MAX_HITS: usize = 16_384;
+
+/// The crates whose futures only wrap those of a service, and the simulated kernel's own.
+const SKIPPED_CRATES: [&str; 6] =
+    ["core::", "std::", "alloc::", "tokio::", "kernel::", "tribunal_"];
+
+/// A function that drops a closure or an `async` block.
+#[derive(Clone, Copy)]
+struct Function {
+    start: usize,
+    end: usize,
+    /// The byte that its breakpoint replaces.
+    first_byte: u8,
+}
+
+/// It starts as zeros, so the pages that are not used cost nothing.
+struct Recording {
+    /// In the order of their addresses.
+    functions: [Function; MAX_FUNCTIONS],
+    function_count: usize,
+    hits: [Hit; MAX_HITS],
+    hit_count: usize,
+}
+
+static RECORDING: Mutex<Recording> = Mutex::new(Recording {
+    functions: [Function { start: 0, end: 0, first_byte: 0 }; MAX_FUNCTIONS],
+    function_count: 0,
+    hits: [Hit {
+        machine: Id(0),
+        thread: 0,
+        at: 0,
+        function: (0, 0),
+        stack: [0; MAX_FRAMES],
+        steps: [0; MAX_STEPS],
+        state: 0,
+    }; MAX_HITS],
+    hit_count: 0,
+});
+
+/// A thread's way through the function of a hit.
+#[derive(Clone, Copy)]
+struct Followed {
+    hit: usize,
+    steps: usize,
+    /// The step after which `rax` has the block's state.
+    state_step: Option<usize>,
+}
+
+thread_local! {
+    static FOLLOWED: Cell<Option<Followed>> = const { Cell::new(None) };
+}
+
+fn recording() -> MutexGuard<'static, Recording> {
+    RECORDING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Sets the breakpoints. The caller must be inside the kernel.
+pub(super) fn arm() -> Result<(), Unwatched> {
+    if !super::traps::are_enabled() || !raw::has_user_dispatch() {
+        return Err(Unwatched::Host);
+    }
+
+    let recording = &mut *recording();
+    if recording.function_count == 0 {
+        recording.find_functions().inspect_err(|_| recording.function_count = 0)?;
+    }
+
+    steps::install_handler();
+    for function in recording.functions() {
+        function.write(BREAKPOINT);
+    }
+    Ok(())
+}
+
+/// Removes the breakpoints, and takes their hits. The caller must be inside the kernel.
+pub(super) fn take_hits() -> Vec<Hit> {
+    let recording = &mut *recording();
+    for function in recording.functions() {
+        function.write(function.first_byte);
+    }
+    recording.hits[..std::mem::take(&mut recording.hit_count)].to_vec()
+}
+
+impl Function {
+    fn write(self, byte: u8) {
+        // SAFETY: `find_functions` has made this byte writable. It gets either its own value or a
+        // breakpoint, whose handler restores that value. Any thread can run either.
+        unsafe { std::ptr::with_exposed_provenance_mut::<u8>(self.start).write_volatile(byte) };
+    }
+}
+
+impl Recording {
+    fn functions(&self) -> &[Function] {
+        &self.functions[..self.function_count]
+    }
+
+    /// Fills the table, and makes its functions writable.
+    fn find_functions(&mut self) -> Result<(), Unwatched> {
+        let has_lines = for_each_symbol(|Symbol { name, addresses, initial }| {
+            if initial.is_none() && self.function_count < MAX_FUNCTIONS && drops_a_closure(name) {
+                let code = std::ptr::with_exposed_provenance::<u8>(addresses.start);
+                // SAFETY: the executable's code is readable.
+                let first_byte = unsafe { code.read() };
+                self.functions[self.function_count] =
+                    Function { start: addresses.start, end: addresses.end, first_byte };
+                self.function_count += 1;
+            }
+        });
+        self.functions[..self.function_count].sort_unstable_by_key(|function| function.start);
+
+        let (Some(true), [first, .., last]) = (has_lines, self.functions()) else {
+            return Err(Unwatched::Build);
+        };
+        let start = first.start - first.start % PAGE;
+        let access = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as usize;
+        // SAFETY: the range is the executable's code, in a private map, and only gains a right.
+        match unsafe {
+            raw::syscall(libc::SYS_mprotect, [start, last.end - start, access, 0, 0, 0])
+        } {
+            0 => Ok(()),
+            _ => Err(Unwatched::Host),
+        }
+    }
+
+    fn starting_at(&self, address: usize) -> Option<Function> {
+        let index = self.functions().binary_search_by_key(&address, |function| function.start);
+        Some(self.functions[index.ok()?])
+    }
+}
+
+/// Returns whether a mangled name is that of `drop_in_place` for a closure or an `async` block.
+fn drops_a_closure(mangled: &[u8]) -> bool {
+    // Demangling is slow, and the older of Rust's two schemes spells the word out.
+    let is_candidate = contains(mangled, b"4core3ptr")
+        && (mangled.starts_with(b"_R") || contains(mangled, b"closure"));
+    let mut name = Name { bytes: [0; MAX_NAME], len: 0 };
+    if !is_candidate || write!(name, "{:#}", backtrace::SymbolName::new(mangled)).is_err() {
+        return false;
+    }
+
+    let name = str::from_utf8(&name.bytes[..name.len]).unwrap_or_default();
+    let Some((function, dropped)) = name.split_once('<') else { return false };
+    let dropped = dropped.trim_start_matches('<');
+    function.starts_with("core::ptr::drop_")
+        && dropped.ends_with("}>")
+        && !SKIPPED_CRATES.iter().any(|skipped| dropped.starts_with(skipped))
+}
+
+const MAX_NAME: usize = 4096;
+
+/// A demangled name, on the stack.
+struct Name {
+    bytes: [u8; MAX_NAME],
+    len: usize,
+}
+
+impl fmt::Write for Name {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let room = self.bytes.get_mut(self.len..self.len + text.len()).ok_or(fmt::Error)?;
+        room.copy_from_slice(text.as_bytes());
+        self.len += text.len();
+        Ok(())
+    }
+}
+
+/// Handles a breakpoint. Returns whether the thread is now stepped, or `None` if it is not ours.
+pub(super) fn on_breakpoint(inside: Option<&InKernel>, context: &mut ucontext_t) -> Option<bool> {
+    let recording = &mut *recording();
+    let pointer = &mut context.uc_mcontext.gregs[REG_RIP as usize];
+    let function = recording.starting_at(*pointer as usize - 1)?;
+    *pointer -= 1;
+    function.write(function.first_byte);
+
+    // Only the harness's closures are dropped outside the simulation, so their breakpoints can go.
+    let Some((inside, hit)) = inside.zip(recording.hits.get_mut(recording.hit_count)) else {
+        return Some(false);
+    };
+
+    let simulation = inside.lock();
+    *hit = Hit {
+        machine: simulation.machine(),
+        thread: current(),
+        at: simulation.kernel.now,
+        function: (function.start, function.end),
+        stack: stacks::capture(),
+        steps: [0; MAX_STEPS],
+        state: 0,
+    };
+    FOLLOWED.set(Some(Followed { hit: recording.hit_count, steps: 0, state_step: None }));
+    recording.hit_count += 1;
+    Some(true)
+}
+
+/// Handles a step. Returns whether the stepping goes on, or `None` if it follows no breakpoint.
+pub(super) fn on_step(context: &ucontext_t) -> Option<bool> {
+    let mut followed = FOLLOWED.take()?;
+    let recording = &mut *recording();
+    let (start, end) = recording.hits[followed.hit].function;
+    if followed.steps == 0 {
+        recording.starting_at(start)?.write(BREAKPOINT);
+    }
+
+    let hit = &mut recording.hits[followed.hit];
+    let registers = &context.uc_mcontext.gregs;
+    let address = registers[REG_RIP as usize] as usize;
+    if followed.state_step == Some(followed.steps) {
+        hit.state = registers[REG_RAX as usize] as u8;
+    }
+    if !(start..end).contains(&address) || followed.steps == MAX_STEPS {
+        return Some(false);
+    }
+
+    hit.steps[followed.steps] = (address - start) as u32;
+    followed.steps += 1;
+    // SAFETY: these bytes are the rest of the function, whose code is readable.
+    let code = unsafe {
+        std::slice::from_raw_parts(std::ptr::with_exposed_provenance::<u8>(address), end - address)
+    };
+    if loads_a_byte(code) {
+        followed.state_step.get_or_insert(followed.steps);
+    }
+    FOLLOWED.set(Some(followed));
+    Some(true)
+}
+
+/// Returns whether some code begins with `movzx eax, byte ptr […]`.
+fn loads_a_byte(code: &[u8]) -> bool {
+    const DESTINATION: u8 = 0b0011_1000;
+    matches!(code, [0x0f, 0xb6, operands, ..] if operands & DESTINATION == 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_drop_code_of_a_services_closures_is_chosen() {
+        let mangled = |dropped: &str| {
+            let name = format!("drop_in_place$LT${dropped}$GT$")
+                .replace("::", "..")
+                .replace("{{closure}}", "$u7b$$u7b$closure$u7d$$u7d$");
+            format!("_ZN4core3ptr{}{name}17h0123456789abcdefE", name.len())
+        };
+        let is_chosen = |dropped| drops_a_closure(mangled(dropped).as_bytes());
+
+        assert!(is_chosen("shop::serve::{{closure}}"));
+        assert!(is_chosen("shop::serve::{{closure}}::{{closure}}"));
+        assert!(!is_chosen("shop::Order"));
+        assert!(!is_chosen("shop::Slot$LT$shop::serve::{{closure}}$GT$"));
+        assert!(!is_chosen("tokio::sync::Mutex::lock::{{closure}}"));
+        assert!(drops_a_closure(b"_RINvNtCs1_4core3ptr13drop_in_placeNCNvCs2_4shop5serve0EB2_"));
+    }
+}

@@ -1,0 +1,129 @@
+//! Reads the symbols of this process's executable.
+//!
+//! Listing them neither allocates nor keeps a map, so a run that does that has the same addresses
+//! as one that does not.
+
+use super::symbols::Elf;
+use super::{raw, suspensions};
+use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
+use std::ops::Range;
+use std::path::PathBuf;
+
+/// A function or a writable static.
+pub(crate) struct Symbol<'a> {
+    /// Its mangled name.
+    pub(crate) name: &'a [u8],
+    /// Where it is in this process.
+    pub(crate) addresses: Range<usize>,
+    /// For a static, its bytes at the start of the process. Those of a zeroed one are empty.
+    pub(crate) initial: Option<&'a [u8]>,
+}
+
+/// Calls `visit` for each symbol. Returns whether the executable has line tables, or `None` if it
+/// cannot be read. The calling thread's system calls must be real.
+pub(crate) fn for_each_symbol(mut visit: impl FnMut(Symbol<'_>)) -> Option<bool> {
+    with_own_file(|bytes| {
+        let elf = Elf::parse(bytes).ok()?;
+        let base = load_address(&elf)?;
+
+        for symbol in elf.symbols().filter(|symbol| symbol.size() > 0) {
+            let initial = match symbol.kind() {
+                SymbolKind::Text => None,
+                SymbolKind::Data => match initial_bytes(&elf, &symbol) {
+                    None => continue,
+                    bytes => bytes,
+                },
+                _ => continue,
+            };
+            let start = (base + symbol.address()) as usize;
+            let addresses = start..start + symbol.size() as usize;
+            visit(Symbol { name: symbol.name_bytes().unwrap_or_default(), addresses, initial });
+        }
+        Some(elf.section_by_name(".debug_line").is_some())
+    })
+}
+
+/// Returns the `await` at which an `async` block is suspended in a state, given the start of its
+/// drop code. This needs full debug information.
+pub(crate) fn suspension(drop_code: usize, state: u8) -> Option<(PathBuf, u32)> {
+    with_own_file(|bytes| {
+        let base = load_address(&Elf::parse(bytes).ok()?)?;
+        suspensions::find(bytes, (drop_code as u64).checked_sub(base)?, state)
+    })
+}
+
+fn load_address(elf: &Elf<'_>) -> Option<u64> {
+    // SAFETY: the call only reads the auxiliary vector.
+    unsafe { libc::getauxval(libc::AT_ENTRY) }.checked_sub(elf.entry())
+}
+
+/// Returns the first value of a static, or `None` if the program cannot change it.
+fn initial_bytes<'a>(elf: &Elf<'a>, symbol: &impl object::ObjectSymbol<'a>) -> Option<&'a [u8]> {
+    let section = elf.section_by_index(symbol.section_index()?).ok()?;
+    match section.kind() {
+        SectionKind::UninitializedData => Some(&[]),
+        _ if section.name() == Ok(".data") => {
+            section.data_range(symbol.address(), symbol.size()).ok()?
+        }
+        _ => None,
+    }
+}
+
+fn with_own_file<T>(read: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
+    let path = c"/proc/self/exe".as_ptr().addr();
+    let call = |number, arguments| {
+        // SAFETY: these calls only open, map, unmap and close a file that nothing else here uses.
+        usize::try_from(unsafe { raw::syscall(number, arguments) }).ok()
+    };
+
+    let flags = (libc::O_RDONLY | libc::O_CLOEXEC) as usize;
+    let file = call(libc::SYS_openat, [libc::AT_FDCWD as usize, path, flags, 0, 0, 0])?;
+    let len = call(libc::SYS_lseek, [file, 0, libc::SEEK_END as usize, 0, 0, 0]).unwrap_or(0);
+    let start = call(
+        libc::SYS_mmap,
+        [0, len, libc::PROT_READ as usize, libc::MAP_PRIVATE as usize, file, 0],
+    );
+    call(libc::SYS_close, [file, 0, 0, 0, 0, 0]);
+
+    let start = start?;
+    // SAFETY: the map has this length until it is removed below, and Linux lets nobody write to
+    // the file of a running program.
+    let bytes =
+        unsafe { std::slice::from_raw_parts(std::ptr::with_exposed_provenance(start), len) };
+    let result = read(bytes);
+    call(libc::SYS_munmap, [start, len, 0, 0, 0, 0]);
+    result
+}
+
+/// Returns whether a name has these bytes. This is fast in an unoptimized build too.
+pub(crate) fn contains(name: &[u8], part: &[u8]) -> bool {
+    // SAFETY: both pointers are valid for their lengths.
+    !unsafe { libc::memmem(name.as_ptr().cast(), name.len(), part.as_ptr().cast(), part.len()) }
+        .is_null()
+}
+
+/// Returns the names of these crates' statics that no longer have their first values. The calling
+/// thread's system calls must be real, and no other thread may run.
+pub(crate) fn changed_statics(crates: &[String]) -> Vec<String> {
+    let mut names = Vec::new();
+    for_each_symbol(|Symbol { name, addresses, initial }| {
+        let is_candidate = || crates.iter().any(|own| contains(name, own.as_bytes()));
+        let Some(initial) = initial.filter(|_| is_candidate()) else { return };
+
+        let name = format!("{:#}", backtrace::SymbolName::new(name));
+        let is_own = crates.iter().any(|own| name.split("::").next() == Some(own));
+        // Macros such as those of `tracing` have statics with reserved names.
+        let is_generated = name.contains("::__");
+        let differs = |(offset, address): (usize, usize)| {
+            let byte = std::ptr::with_exposed_provenance::<u8>(address);
+            // SAFETY: the byte belongs to a static, and no other thread runs.
+            let byte = unsafe { byte.read_volatile() };
+            byte != initial.get(offset).copied().unwrap_or(0)
+        };
+        if is_own && !is_generated && addresses.enumerate().any(differs) {
+            names.push(name);
+        }
+    });
+    names.sort();
+    names
+}

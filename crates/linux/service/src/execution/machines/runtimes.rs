@@ -1,0 +1,107 @@
+//! The tokio runtime of a closure: its flavor, its load, and its end when a report needs its tasks.
+
+use crate::execution::findings::panics::{self, supervise};
+use crate::execution::state::SharedRun;
+use node::NodeId;
+use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use tokio::runtime::Builder;
+use tokio::task::coop;
+
+/// The workers of a multi-thread runtime, one for each of a machine's cores.
+const WORKERS: usize = 2;
+/// How many operations tokio lets a task complete before it must yield.
+const BUDGET: usize = 128;
+/// How long a runtime that is shut down waits for its threads.
+pub(in crate::execution) const SHUTDOWN_TIME: Duration = Duration::from_millis(100);
+
+/// Returns a builder for a machine's runtime.
+pub(in crate::execution) fn builder(is_multi_thread: bool) -> Builder {
+    let mut builder =
+        if is_multi_thread { Builder::new_multi_thread() } else { Builder::new_current_thread() };
+    builder.worker_threads(WORKERS);
+    builder
+}
+
+impl SharedRun {
+    /// Runs a machine's main future on a new runtime. Returns `None` if that panics, or if the
+    /// machine [is dismantled](crate::execution::state::machine::Runtime).
+    pub(in crate::execution) fn run_main<T>(
+        &self,
+        node: NodeId,
+        builder: &mut Builder,
+        main: impl Future<Output = T>,
+    ) -> Option<T> {
+        let runtime = panics::build(builder);
+        let mut main = Box::pin(supervise(main));
+
+        let ended = runtime.block_on(poll_fn(|cx| {
+            {
+                let own = &mut self.state().machines[node.index()].runtime;
+                if own.is_dismantled {
+                    return Poll::Ready(None);
+                }
+                own.waker.get_or_insert_with(|| cx.waker().clone());
+            }
+            main.as_mut().poll(cx).map(Some)
+        }));
+        self.state().machines[node.index()].runtime.waker = None;
+        if let Some(result) = ended {
+            return result;
+        }
+
+        // The tasks go first, or a lock that `main` releases could let them move on.
+        let handle = runtime.handle().clone();
+        runtime.shutdown_timeout(SHUTDOWN_TIME);
+        let _context = handle.enter();
+        _ = catch_unwind(AssertUnwindSafe(|| drop(main)));
+        None
+    }
+}
+
+/// Leaves the running task 0 to 2 units of its budget, as if it had already done much work. It then
+/// yields at one of its next awaits, even if that is ready.
+pub(in crate::execution) fn spend_budget(random: u64) {
+    let cx = &mut Context::from_waker(Waker::noop());
+
+    // The budget cannot be read. But a unit that has made no progress restores it when dropped.
+    let mut last_units = [None, None];
+    for _ in (0..BUDGET).take_while(|_| coop::has_budget_remaining()) {
+        let Poll::Ready(unit) = coop::poll_proceed(cx) else { break };
+        last_units.rotate_right(1);
+        if let Some(older) = last_units[0].replace(unit) {
+            older.made_progress();
+        }
+    }
+
+    let left = random % 3;
+    for (restored, unit) in (1..).zip(last_units.into_iter().flatten()) {
+        if restored != left {
+            unit.made_progress();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_task_has_the_drawn_budget_left() {
+        let runtime = builder(false).build().expect("a runtime");
+        for left in 0..3 {
+            let count = poll_fn(|cx| {
+                spend_budget(left);
+                let mut count = 0;
+                while let Poll::Ready(unit) = coop::poll_proceed(cx) {
+                    unit.made_progress();
+                    count += 1;
+                }
+                Poll::Ready(count)
+            });
+            assert_eq!(runtime.block_on(count), left);
+        }
+    }
+}

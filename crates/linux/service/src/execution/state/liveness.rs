@@ -1,0 +1,36 @@
+//! What a Rust test's clients have seen of their servers, for the checks at the end of a case.
+
+use crate::evidence::liveness::Liveness;
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub(in crate::execution) struct Answers {
+    /// The id of the last call that each server has answered.
+    pub(in crate::execution) last: BTreeMap<NodeId, u32>,
+    /// The servers that have answered since the heal, and since the last unanswered call.
+    pub(in crate::execution) confirmed: BTreeSet<NodeId>,
+    pub(in crate::execution) found: Liveness,
+}
+
+impl Answers {
+    /// Records that a server has answered a call.
+    pub(in crate::execution) fn add(&mut self, server: NodeId, call: u32, is_healed: bool) {
+        self.last.insert(server, call);
+        if is_healed {
+            self.confirmed.insert(server);
+        }
+    }
+
+    /// Records that a call has gone unanswered. Any server may be the cause, because the test's
+    /// code chooses where a call really goes.
+    pub(in crate::execution) fn add_silence(&mut self) {
+        self.confirmed.clear();
+        self.found.has_silence = true;
+    }
+
+    /// Returns the servers that have yet to show that they still answer.
+    pub(in crate::execution) fn unconfirmed(&self) -> Vec<NodeId> {
+        self.last.keys().copied().filter(|server| !self.confirmed.contains(server)).collect()
+    }
+}

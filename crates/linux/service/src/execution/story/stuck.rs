@@ -1,0 +1,164 @@
+//! Says where the tasks of a run that is stuck are waiting.
+//!
+//! A waiting task has no thread, so no stack shows it. But dropping it reveals its `await`s. So
+//! once the run is over, each closure's runtime is shut down while the kernel watches the drops.
+
+use crate::execution::machines::runtimes::SHUTDOWN_TIME;
+use crate::execution::state::{SharedRun, State};
+use crate::job::Job;
+use crate::scenario::Config;
+use kernel::{DroppedFuture, ThreadDescription, Unwatched, control};
+use std::fmt::Write as _;
+use std::path::Path;
+use world::parts::nanos;
+
+/// The most groups of tasks to show for one machine.
+const MAX_GROUPS: usize = 12;
+
+/// Returns whether the drops of a whole run can be watched. That would disturb a thread that is
+/// stepped for a preemption.
+pub(in crate::execution) fn may_watch_drops(Job { case, options, .. }: &Job) -> bool {
+    let is_stepped = |Config { choices, .. }: &Config| {
+        choices.stepping.is_some() || choices.preempt.iter().any(|own| own.instruction.is_some())
+    };
+    !options.client_kind.is_system() && !case.nodes.iter().any(is_stepped)
+}
+
+impl SharedRun {
+    /// Returns the lines for a report. `body` has the futures that the test's body has left.
+    ///
+    /// This runs the service's destructors, so it must be the last thing that a run does.
+    pub(in crate::execution) fn describe_stuck_tasks(
+        &self,
+        package: &Path,
+        body: &[DroppedFuture],
+    ) -> String {
+        let threads = kernel::describe_threads();
+        let watch = kernel::watch_drops();
+        let mut futures = body.to_vec();
+        let mut runtimes = Vec::new();
+        if watch.is_ok() {
+            runtimes = self.state().dismantle_runtimes();
+            kernel::sleep_until(kernel::now() + 2 * nanos(SHUTDOWN_TIME));
+            futures.extend(kernel::take_dropped_futures(package));
+        }
+
+        let state = self.state();
+        let mut text = String::new();
+        for machine in state.kernel_ids().chain([kernel::Id::TEST]) {
+            let tasks = Vec::from_iter(futures.iter().filter(|future| future.machine == machine));
+            text += &format_tasks(&state.peer_name(machine), &tasks);
+
+            // Beside its tasks, a thread that only waits for work says nothing.
+            let own = threads.iter().filter(|thread| thread.machine == machine);
+            let is_shown = |thread: &&ThreadDescription| thread.is_in_user_code || tasks.is_empty();
+            text.extend(own.filter(is_shown).map(|thread| thread.text.as_str()));
+
+            if tasks.is_empty() && runtimes.contains(&machine) {
+                text += &state.explain_missing_tasks(machine);
+            }
+        }
+        text + &watch.err().map(explain_unwatched).unwrap_or_default()
+    }
+}
+
+impl State {
+    pub(in crate::execution) fn is_dismantled(&self) -> bool {
+        self.machines.iter().any(|machine| machine.runtime.is_dismantled)
+    }
+
+    /// Stops all other machines, and tells each runtime to shut down. Returns their machines.
+    fn dismantle_runtimes(&mut self) -> Vec<kernel::Id> {
+        self.agenda.cancel(|_| true);
+        for machine in self.kernel_ids() {
+            control::clear_schedule(machine);
+            control::pause(machine, true);
+        }
+
+        let mut dismantled = Vec::new();
+        for machine in self.machines.iter_mut().filter(|machine| machine.up) {
+            let Some(waker) = machine.runtime.waker.clone() else { continue };
+            machine.runtime.is_dismantled = true;
+            control::pause(machine.id, false);
+            kernel::uninterrupted(|| waker.wake());
+            dismantled.push(machine.id);
+        }
+        dismantled
+    }
+
+    fn explain_missing_tasks(&self, id: kernel::Id) -> String {
+        let machine = self.machines.iter().find(|machine| machine.id == id);
+        let why = match machine.is_some_and(|machine| machine.runtime.waker.is_some()) {
+            true => "its runtime's thread is blocked",
+            false => "none is in an unoptimized `async` block of yours, with debug information",
+        };
+        format!("\n  note     the tasks of {} are not shown, because {why}", self.peer_name(id))
+    }
+}
+
+fn explain_unwatched(why: Unwatched) -> String {
+    format!("\n  note     these are threads. The awaits of tasks are not shown, because {why}")
+}
+
+/// Formats a machine's tasks. Those that wait at the same lines are merged.
+fn format_tasks(machine: &str, tasks: &[&DroppedFuture]) -> String {
+    let mut groups: Vec<(String, usize)> = Vec::new();
+    for task in tasks {
+        let text = format_places(task);
+        match groups.iter_mut().find(|(known, _)| *known == text) {
+            Some((_, count)) => *count += 1,
+            None => groups.push((text, 1)),
+        }
+    }
+    // A task that is stuck in its work has longer chains than one that waits for work.
+    groups.sort_by_key(|(text, _)| std::cmp::Reverse(text.len()));
+
+    let mut text = String::new();
+    for (places, count) in groups.iter().take(MAX_GROUPS) {
+        let _ = match count {
+            1 => write!(text, "\n  {machine}, 1 task, waits at {places}"),
+            _ => write!(text, "\n  {machine}, {count} tasks, wait at {places}"),
+        };
+    }
+    if let hidden @ 1.. = groups.iter().skip(MAX_GROUPS).map(|(_, count)| count).sum::<usize>() {
+        let _ = write!(text, "\n  {machine}, {hidden} more tasks");
+    }
+    text
+}
+
+fn format_places(task: &DroppedFuture) -> String {
+    let format = |chain: &Vec<String>| chain.join(", from ");
+    let mut awaits = Vec::from_iter(task.awaits.iter().map(format));
+    let mut held = Vec::from_iter(task.held.iter().map(format));
+    awaits.dedup();
+    held.dedup();
+
+    let held = held.iter().map(|chain| format!("\n      with an unfinished future at {chain}"));
+    awaits.join("\n      and at ") + &String::from_iter(held)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn task(awaits: &[&str], held: &[&str]) -> DroppedFuture {
+        let chains = |all: &[&str]| {
+            all.iter().map(|chain| chain.split(' ').map(String::from).collect()).collect()
+        };
+        let machine = kernel::Id::TEST;
+        DroppedFuture { machine, at: 0, awaits: chains(awaits), held: chains(held), dropper: None }
+    }
+
+    #[test]
+    fn tasks_at_the_same_lines_are_merged() {
+        let idle = task(&["a.rs:3"], &[]);
+        let stuck = task(&["a.rs:9 a.rs:5"], &["a.rs:12"]);
+
+        assert_eq!(
+            format_tasks("web", &[&idle, &stuck, &idle]),
+            "\n  web, 1 task, waits at a.rs:9, from a.rs:5\
+             \n      with an unfinished future at a.rs:12\
+             \n  web, 2 tasks, wait at a.rs:3"
+        );
+    }
+}

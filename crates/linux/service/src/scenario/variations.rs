@@ -1,0 +1,130 @@
+//! Varies how a Rust test's nodes and clients run, in ways that production does by itself.
+//!
+//! Each *variation* is on or off for a whole case. The shrinker turns off those that a failure does
+//! not need.
+
+use super::config::{Config, Settings};
+use super::{Service, ServiceCase, starts};
+use crate::evidence::{Fact, Variation};
+use crate::kinds::pick;
+use node::{Rng, mix};
+use std::time::Duration;
+use world::{Fault, FaultKind, Kind, Place};
+
+/// The salt that makes this module's random choices independent of other uses of a seed.
+const KEY: u64 = u64::from_be_bytes(*b"variants");
+
+/// Busy nodes and early hang-ups each delay or fail many calls, so most cases have neither.
+const BUSY_ONE_IN: u64 = 6;
+const HANG_UPS_ONE_IN: u64 = 6;
+/// The share of such a case's calls whose clients hang up.
+const CALLS_HUNG_UP_ONE_IN: u64 = 4;
+/// The times from a request to its hang-up, in milliseconds. Most handlers take a few.
+const HANG_UP_DELAYS_MS: [u64; 4] = [0, 0, 1, 3];
+/// A busy case makes the calls of each such period at once, so that their tasks meet.
+const BURST_PERIOD: Duration = Duration::from_millis(250);
+
+impl Variation {
+    /// Returns whether the case with these machines has it.
+    pub(crate) fn is_in(self, nodes: &[Config]) -> bool {
+        match self {
+            Self::MultiThread => Settings::of(nodes).multi_thread,
+            Self::BusyNode => nodes.iter().any(|node| node.choices.busy),
+            Self::EarlyHangUp => Settings::of(nodes).hangs_up_early,
+        }
+    }
+
+    /// Turns it off.
+    pub(crate) fn remove(self, nodes: &mut [Config]) {
+        match self {
+            Self::MultiThread => Settings::update(nodes, |settings| settings.multi_thread = false),
+            Self::BusyNode => nodes.iter_mut().for_each(|node| node.choices.busy = false),
+            Self::EarlyHangUp => {
+                Settings::update(nodes, |settings| settings.hangs_up_early = false)
+            }
+        }
+    }
+}
+
+/// Draws the variations of a new case, whose calls and faults have been chosen.
+pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
+    if service.options.client_kind.is_system() || service.has_only_tester() {
+        return;
+    }
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    let has_closures = service.first_run.facts.contains(&Fact::Closure);
+
+    // A node builds its runtime as it starts, so the cases that share a start share that too.
+    let start_seed = starts::of(case).and_then(|start| start.seed).unwrap_or(case.seed.0);
+    let is_open = has_closures && !service.options.has_flavor && !service.options.multi_thread;
+    let multi_thread = is_open && Rng::new(mix(start_seed, !KEY)).below(2) == 0;
+    Settings::update(&mut case.nodes, |settings| settings.multi_thread = multi_thread);
+
+    if rng.below(BUSY_ONE_IN) == 0 && has_closures {
+        make_busy(case, service);
+    }
+    if rng.below(HANG_UPS_ONE_IN) == 0 && service.faults.has(FaultKind::ClientCrash) {
+        add_hang_ups(case, rng);
+    }
+}
+
+fn make_busy(case: &mut ServiceCase, service: &Service) {
+    for Config { name, choices, .. } in &mut case.nodes {
+        choices.busy = service.can_hit(name, FaultKind::Pause);
+    }
+    if !Variation::BusyNode.is_in(&case.nodes) {
+        return;
+    }
+
+    let mut burst = None;
+    for call in case.calls.iter_mut().filter(|call| call.at < case.heal_at) {
+        burst.take_if(|start| call.at >= *start + BURST_PERIOD);
+        call.at = call.at.min(*burst.get_or_insert(call.at));
+    }
+}
+
+fn add_hang_ups(case: &mut ServiceCase, rng: &mut Rng) {
+    let heal_at = case.heal_at;
+    let early = case.calls.iter().filter(|call| call.at < heal_at);
+    let Some(last) = early.map(|call| call.id).next_back() else { return };
+
+    // A later call often repairs what a canceled one has left, so some cases end with a hang-up.
+    let ends_with_hang_up = rng.below(2) == 0;
+    if ends_with_hang_up {
+        case.calls.retain(|call| call.at < heal_at);
+        let is_kept = |id| case.calls.iter().any(|call| call.id == id);
+        case.faults.retain(|fault| !matches!(fault.place, Place::Call(id) if !is_kept(id)));
+    }
+
+    case.faults.retain(|fault| fault.kind.kind() != FaultKind::ClientCrash);
+    let mut id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
+    for call in case.calls.iter().filter(|call| call.at < heal_at) {
+        if rng.below(CALLS_HUNG_UP_ONE_IN) == 0 || ends_with_hang_up && call.id == last {
+            let after = Duration::from_millis(pick(rng, &HANG_UP_DELAYS_MS));
+            case.faults.push(Fault {
+                id,
+                place: Place::Call(call.id),
+                kind: Kind::ClientCrash { after },
+            });
+            id += 1;
+        }
+    }
+    Settings::update(&mut case.nodes, |settings| settings.hangs_up_early = true);
+}
+
+/// Returns the lines of a failure's message that explain its variations.
+pub(crate) fn describe(nodes: &[Config]) -> String {
+    let explain = |variation: Variation| match variation {
+        Variation::MultiThread => {
+            "\n  varied   the nodes have tokio's multi-thread runtime, as under `#[tokio::main]`. \
+             If yours never do, set `flavor = \"current_thread\"`"
+        }
+        Variation::BusyNode => {
+            "\n  varied   the nodes are busy (the fault `pause`): requests arrive together, and a \
+             task can yield at an await that is ready"
+        }
+        // The trace shows each of these.
+        Variation::EarlyHangUp => "",
+    };
+    Variation::ALL.into_iter().filter(|variation| variation.is_in(nodes)).map(explain).collect()
+}
