@@ -14,7 +14,7 @@ macro_rules! placeholders {
 
 placeholders! {
     target_os = "linux", "needs Linux":
-    image_loading service_raw_calls service_wall_clock
+    async_services image_loading service_raw_calls service_wall_clock
 }
 
 placeholders! {
@@ -26,5 +26,6 @@ placeholders! {
 placeholders! {
     all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"),
     "needs x86-64 Linux with glibc":
-    commands_on_every_subject guide_examples programs service_containers service_rdrand systems
+    awaits commands_on_every_subject guide_examples programs service_containers service_rdrand
+    systems
 }

@@ -76,11 +76,12 @@ mod tests {
         assert_eq!(kinds("crash, pause"), Ok(two));
         assert_eq!(kinds("none"), Ok(Faults::NONE));
         assert_eq!(kinds(""), kinds("default"));
-        assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(KINDS));
+        let all = KINDS.with(ServiceKind::SmallBuffers);
+        assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(all));
         assert_eq!(kinds("dns,reset").map(|kinds| kinds.list(",")).as_deref(), Ok("reset,dns"));
         let refused = kinds("crash,reorder").expect_err("TCP keeps its order");
         assert!(refused.contains("\"reorder\" is not available"), "{refused}");
-        assert!(refused.ends_with("stalled_sync, wipe"), "{refused}");
+        assert!(refused.ends_with("wipe, small_buffers"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
 }

@@ -196,7 +196,7 @@ reports!(a_body_that_outwaits_the_default_limit_is_unknown, {seeds: 1}, {},
     ["UNKNOWN", "set a longer `finish_timeout`"]);
 
 reports!(a_limit_that_the_test_sets_is_enforced,
-    {seeds: 1}, {finish_timeout: Some(Duration::from_secs(30))},
+    {seeds: 1}, {finish_timeout: Some(Duration::from_secs(30)), has_flavor: true},
     |trial| waits(trial, 1),
     ["VIOLATED   no end", ", thread 0, waits in epoll_pwait"]);
 
@@ -219,7 +219,7 @@ reports!(a_panic_of_the_harness_is_unknown, {seeds: 1}, {},
     },
     ["UNKNOWN", "create every machine before starting the clients"]);
 
-reports!(block_in_place_names_the_runtime_that_it_needs, {seeds: 1}, {},
+reports!(block_in_place_names_the_runtime_that_it_needs, {seeds: 1}, {has_flavor: true},
     |trial| once(trial, async || tokio::task::block_in_place(|| ())),
     ["`flavor = \"multi_thread\"`"]);
 

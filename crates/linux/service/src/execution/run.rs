@@ -508,8 +508,8 @@ fn play(
 }
 
 impl SharedRun {
-    /// Adds to a Rust test's trace and failure what only its symbols can tell. Resolving those takes
-    /// longer than running most cases, so only a run that is shown does this.
+    /// Adds to a Rust test's trace and failure what only its symbols can tell. Resolving those
+    /// takes longer than running most cases, so only a run that is shown does this.
     fn explain(&self, verdict: &mut Verdict, package: &Path) {
         let (body, mut dropped): (Vec<_>, Vec<_>) = kernel::take_dropped_futures(package)
             .into_iter()

@@ -114,15 +114,17 @@ impl<'a> Places<'a> {
             Vec::from_iter(steps.filter_map(|offset| {
                 self.in_drop_code(hit, hit.function.0 + *offset as usize + 1)
             }));
-        let last = lines.last()?;
 
         // A macro such as `select!` hides its awaits, and has its own line only here.
-        let text = self.text_from(last).next().unwrap_or_default();
-        if text.contains("await") || text.contains('!') {
-            return Some(last.clone());
+        if let Some(last) = lines.last() {
+            let text = self.text_from(last).next().unwrap_or_default();
+            if text.contains("await") || text.contains('!') {
+                return Some(last.clone());
+            }
         }
 
-        // The awaited future needs no drop, so the code has gone on to the end of a scope.
+        // If the awaited future needs no drop, the code goes straight to the end of a scope.
+        self.outermost(hit.function.0 + 1)?;
         let declared =
             suspension(hit.function.0, hit.state).map(|(file, number)| Line { file, number });
         declared.filter(|line| is_user_source(&line.file)).or(lines.first().cloned())

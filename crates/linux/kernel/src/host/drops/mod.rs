@@ -165,8 +165,9 @@ fn drops_a_closure(mangled: &[u8]) -> bool {
     let name = str::from_utf8(&name.bytes[..name.len]).unwrap_or_default();
     let Some((function, dropped)) = name.split_once('<') else { return false };
     let dropped = dropped.trim_start_matches('<');
+    // The block of an async closure has a type argument, which stands for the closure's kind.
     function.starts_with("core::ptr::drop_")
-        && dropped.ends_with("}>")
+        && ["}>", "}<i8>>", "}<i16>>", "}<i32>>"].iter().any(|end| dropped.ends_with(end))
         && !SKIPPED_CRATES.iter().any(|skipped| dropped.starts_with(skipped))
 }
 
@@ -269,6 +270,7 @@ mod tests {
 
         assert!(is_chosen("shop::serve::{{closure}}"));
         assert!(is_chosen("shop::serve::{{closure}}::{{closure}}"));
+        assert!(is_chosen("shop::serve::{{closure}}::{{closure}}$LT$i32$GT$"));
         assert!(!is_chosen("shop::Order"));
         assert!(!is_chosen("shop::Slot$LT$shop::serve::{{closure}}$GT$"));
         assert!(!is_chosen("tokio::sync::Mutex::lock::{{closure}}"));

@@ -18,12 +18,17 @@ impl State {
     /// the first node's configuration.
     pub(in crate::execution) fn set_schedules(&self) {
         let Some(case) = &self.case else { return };
-        for (machine, node) in self.machines.iter().zip(&case.nodes) {
-            control::set_schedule(machine.id, self.schedule_of(&node.choices, None));
-        }
+        (0..self.machines.len() as u16).for_each(|node| self.set_schedule(NodeId(node)));
         let Some(first) = case.nodes.first() else { return };
         for (client, machine) in (0..).zip(&self.clients.machines) {
             control::set_schedule(*machine, self.schedule_of(&first.choices, Some(client)));
+        }
+    }
+
+    /// Sets the schedule of one node.
+    pub(in crate::execution) fn set_schedule(&self, node: NodeId) {
+        if let Some(config) = self.case.as_ref().and_then(|case| case.nodes.get(node.index())) {
+            control::set_schedule(self.kernel_id(node), self.schedule_of(&config.choices, None));
         }
     }
 

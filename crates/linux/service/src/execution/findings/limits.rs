@@ -14,6 +14,10 @@ const MAX_STRAY_PATHS: usize = 5;
 /// The maximum number of statics to name.
 const MAX_STATICS: usize = 4;
 
+/// This crate's modules that have statics. A user's crate may have the same name as this one.
+const OWN_MODULES: [&str; 4] =
+    ["service::execution::", "service::options::", "service::recording::", "service::scenario::"];
+
 /// Substrings of the errors that libraries report when a global is initialized twice.
 const SET_TWICE: [&str; 5] = [
     "global default trace dispatcher has already been set",
@@ -55,7 +59,8 @@ impl State {
             _ => "several nodes shared these statics",
         };
 
-        let statics = kernel::changed_statics(&own_crates());
+        let mut statics = kernel::changed_statics(&own_crates());
+        statics.retain(|name| !OWN_MODULES.iter().any(|module| name.starts_with(module)));
         let Some(shown) = statics.chunks(MAX_STATICS).next() else { return String::new() };
         let more = if statics.len() > shown.len() { ", …" } else { "" };
         format!(

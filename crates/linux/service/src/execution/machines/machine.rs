@@ -11,6 +11,7 @@ use crate::workload::Life;
 use kernel::control;
 use node::NodeId;
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use world::parts::{Host, OriginId, Tag, nanos};
 use world::{EventKind, Origin};
 
@@ -94,23 +95,31 @@ impl SharedRun {
     fn live(&self, id: NodeId, life: &Life) {
         self.state().machines[id.index()].lives += 1;
         let address = self.address(id);
-        let runtime = &mut runtimes::builder(self.state().choose_flavor());
-        if let Some(why) = self.run_main(id, runtime, async { life(address).await }) {
+        let is_varied = self.state().settings().multi_thread && !self.options().has_flavor;
+        if is_varied {
+            self.add_fact(Fact::Variation(Variation::MultiThread));
+        }
+
+        // On one thread, a node runs up to its first await without a preemption. A test that calls
+        // it right after `serve` relies on that, and has not asked for more threads.
+        let mut is_spared = is_varied && self.state().stop_preemptions(id);
+        let mut main = Box::pin(async { life(address).await });
+        let main = poll_fn(move |cx| {
+            let poll = main.as_mut().poll(cx);
+            if std::mem::take(&mut is_spared) {
+                self.state().set_schedule(id);
+            }
+            poll
+        });
+
+        let runtime = &mut runtimes::builder(is_varied || self.options().multi_thread);
+        if let Some(why) = self.run_main(id, runtime, main) {
             kernel::uninterrupted(|| self.ended(id, Exit::of_closure(why)));
         }
     }
 }
 
 impl State {
-    /// Returns whether a closure gets the multi-thread runtime.
-    fn choose_flavor(&mut self) -> bool {
-        let is_varied = self.settings().multi_thread && !self.options.has_flavor;
-        if is_varied {
-            self.collector.add(Fact::Variation(Variation::MultiThread));
-        }
-        is_varied || self.options.multi_thread
-    }
-
     /// Creates a node's machine, with an empty disk.
     pub(in crate::execution) fn build(&mut self, node: usize) {
         let name = role(&self.names, NodeId(node as u16));

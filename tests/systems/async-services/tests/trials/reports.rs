@@ -1,0 +1,113 @@
+//! A report names the awaits of stuck tasks, and a trace shows what explains an async bug.
+
+#![cfg(target_arch = "x86_64")]
+
+use crate::{ask, check, place, report, trial, unchecked};
+use async_services::Version::Buggy;
+use async_services::{accounts, lines, servers};
+use std::sync::atomic::{AtomicU32, Ordering};
+use tribunal::service::Options;
+use tribunal::service::prelude::*;
+
+#[test]
+fn the_guide_shows_a_real_deadlock() {
+    let name = concat!(module_path!(), "::the_guide_shows_a_real_deadlock");
+    let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/async-guide");
+    let options = &mut Options::default();
+    options.allow_unchecked = &["recovery"];
+    let body =
+        |trial| unchecked(trial, |address| accounts::serve(address, Buggy), &["left", "right"]);
+    let text = report(name, repros, options, body);
+
+    let guide = include_str!("../../../../../docs/guides/services.md");
+    let section = guide.split_once("## A stuck server").expect("the section").1;
+    let block = section.split("```").nth(1).expect("its report");
+    for line in block.lines().skip(1) {
+        assert!(text.contains(line), "expected {line:?} in:\n{text}");
+    }
+}
+
+trial!(a_task_has_its_await_its_callers_and_its_unfinished_future, {has_flavor: true},
+    |trial| unchecked(trial, servers::reporter, &["quick", "slow"]),
+    [format!(
+        "server, 1 task, waits at {}, from {}, from src/lines.rs:",
+        place("waits for the database"),
+        place("reports")
+    ),
+    format!("with an unfinished future at {}", place("has the database"))]);
+
+trial!(the_workers_of_a_runtime_show_their_tasks_too, {multi_thread: true},
+    |trial| unchecked(trial, servers::reporter, &["quick", "slow"]),
+    [format!("at {}, from {}", place("waits for the database"), place("reports"))]);
+
+trial!(
+    an_await_that_needs_no_drop_has_its_line,
+    {},
+    |trial| unchecked(trial, |address| servers::feed(address, Buggy), &["subscribe"]),
+    [format!(" at {}\n", place("waits for news"))]
+);
+
+trial!(a_blocked_thread_has_its_stack_instead, {has_flavor: true},
+    |trial| unchecked(trial, servers::blocking, &["get"]),
+    [format!(" at {}", place("blocks the thread")),
+    "the tasks of server are not shown, because its runtime's thread is blocked"]);
+
+trial!(
+    a_body_that_is_stuck_has_its_await_too,
+    {},
+    async |trial: Trial| {
+        ask(&trial, |address| servers::queue(address, 0), &["push"]).await;
+        trial.heal().await;
+        loop {
+            _ = lines::ask(trial.node("server").address(), "pop").await;
+        }
+    },
+    [
+        "progress / no end",
+        "the test, 1 task, waits at src/lines.rs:",
+        "from tests/trials/reports.rs:"
+    ]
+);
+
+trial!(
+    a_trace_shows_a_message_in_parts,
+    {},
+    async |trial: Trial| {
+        check(&ask(&trial, servers::echo, &["0123456789"]).await, |request, reply| request == reply)
+    },
+    ["of 11 bytes from client 0 at first)"]
+);
+
+trial!(
+    a_trace_shows_a_hang_up_and_the_future_that_it_drops,
+    {},
+    |trial| crate::variations::idle_gauge(trial, Buggy),
+    ["hangs up", format!("drops a future at {} · {}", place("is counted"), place("is a branch"))]
+);
+
+trial!(
+    a_static_that_has_changed_is_named,
+    {},
+    async |trial: Trial| {
+        static STARTS: AtomicU32 = AtomicU32::new(0);
+        let server = |address| {
+            let is_first = STARTS.fetch_add(1, Ordering::Relaxed) == 0;
+            lines::serve(address, move |_| async move { is_first.to_string() })
+        };
+        check(&ask(&trial, server, &["get"]).await, |_, reply| reply == "true")
+    },
+    ["a node restarted, but these statics kept their values: trials::reports::", "::STARTS. "]
+);
+
+#[test]
+fn without_such_a_static_there_is_no_note() {
+    let name = concat!(module_path!(), "::without_such_a_static_there_is_no_note");
+    let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/async-no-statics");
+    let body = |trial: Trial| {
+        trial.node("other").serve(|address| servers::queue(address, 99));
+        unchecked(trial, |address| servers::feed(address, Buggy), &["subscribe"])
+    };
+
+    let text = report(name, repros, &mut Options::default(), body);
+    assert!(text.contains("VIOLATED") && !text.contains("  note "), "{text}");
+}

@@ -1,0 +1,150 @@
+//! A stuck server fails a test that checks nothing itself, and one that rightly waits does not.
+
+use crate::{trial, unchecked};
+use async_services::Version::{Buggy, Fixed};
+use async_services::{accounts, lines, servers};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+use tribunal::service::prelude::*;
+
+const SIDES: &[&str] = &["left", "right"];
+const MAY_WAIT: &str = "some operations get no answer even alone and without faults";
+
+trial!(
+    a_deadlock_fails,
+    {},
+    |trial| unchecked(trial, |address| accounts::serve(address, Buggy), SIDES),
+    ["VIOLATED", "signature  progress / "]
+);
+
+trial!(
+    its_twin_holds,
+    {},
+    |trial| unchecked(trial, |address| accounts::serve(address, Fixed), SIDES),
+    ["HOLDS"]
+);
+
+trial!(a_deadlock_is_seen_without_its_connections, {allow_unchecked: &["abandoned"]},
+    |trial| unchecked(trial, |address| accounts::serve(address, Buggy), SIDES),
+    ["progress / no recovery", "the service has stopped answering: for 300 s after the faults"]);
+
+trial!(a_deadlock_is_seen_by_its_connections, {allow_unchecked: &["recovery"]},
+    |trial| unchecked(trial, |address| accounts::serve(address, Buggy), SIDES),
+    ["progress / abandoned", "server keeps 2 connections open, 900 s after client"]);
+
+trial!(both_checks_can_be_turned_off, {allow_unchecked: &["recovery", "abandoned"]},
+    |trial| unchecked(trial, |address| accounts::serve(address, Buggy), SIDES),
+    ["HOLDS"]);
+
+trial!(
+    a_leaked_connection_fails,
+    {},
+    |trial| unchecked(trial, |address| servers::feed(address, Buggy), &["subscribe"]),
+    ["server keeps 1 connection open", "set `allow_unchecked = [\"abandoned\"]`"]
+);
+
+trial!(
+    a_closed_connection_holds,
+    {},
+    |trial| unchecked(trial, |address| servers::feed(address, Fixed), &["subscribe"]),
+    ["HOLDS"]
+);
+
+trial!(an_ignored_leak_leaves_the_cases_checked, {ignore: &[("progress / abandoned", "")]},
+    |trial| unchecked(trial, |address| servers::feed(address, Buggy), &["subscribe"]),
+    ["HOLDS"]);
+
+trial!(
+    a_pop_may_wait,
+    {},
+    |trial| unchecked(trial, |address| servers::queue(address, 0), &["push", "pop", "pop"]),
+    ["HOLDS", MAY_WAIT]
+);
+
+trial!(
+    a_workload_of_only_pops_may_wait,
+    {},
+    |trial| unchecked(trial, |address| servers::queue(address, 4), &["pop"]),
+    ["HOLDS", MAY_WAIT]
+);
+
+// A case may have only a `lock` and a `read`, which never waits by itself.
+trial!(
+    a_lock_may_make_others_wait,
+    {},
+    |trial| unchecked(trial, servers::lock, &["lock", "read", "read", "lock", "unlock"]),
+    ["HOLDS", MAY_WAIT]
+);
+
+trial!(
+    an_operation_that_blocks_all_others_is_no_excuse,
+    {},
+    |trial| unchecked(trial, servers::reporter, &["quick", "slow"]),
+    ["progress / no recovery"]
+);
+
+/// Answers at once, unless another request is in progress. Then it takes ten minutes.
+async fn slow_under_load(address: SocketAddr) -> io::Result<()> {
+    let turn = Arc::new(Mutex::new(()));
+    let handle = move |request| {
+        let turn = turn.clone();
+        async move {
+            let guard = turn.try_lock();
+            sleep(Duration::from_millis(if guard.is_ok() { 20 } else { 600_000 })).await;
+            request
+        }
+    };
+    lines::serve(address, handle).await
+}
+
+trial!(
+    a_handler_may_work_for_minutes,
+    {},
+    |trial| unchecked(trial, slow_under_load, &["work"]),
+    ["HOLDS"]
+);
+
+trial!(but_not_beyond_the_finish_timeout, {finish_timeout: Some(Duration::from_secs(60))},
+    |trial| unchecked(trial, slow_under_load, &["work"]),
+    ["progress / abandoned", "60 s after"]);
+
+/// A client takes every reply after a restart for an error, as if its session had been lost.
+async fn lost_sessions(trial: Trial) -> Verdict {
+    let has_started = Arc::new(AtomicBool::new(false));
+    trial.node("server").serve(move |address| {
+        let is_restart = has_started.swap(true, Ordering::Relaxed);
+        lines::serve(address, move |_| async move { is_restart.to_string() })
+    });
+
+    let send = async |client: Client, ()| match lines::ask(client.server, "get").await?.as_str() {
+        "false" => Ok(()),
+        _ => Err(Failure::Info("no such session".into())),
+    };
+    trial.clients(3, || Just(()), send).await;
+    Verdict::Holds
+}
+
+trial!(an_error_is_an_answer, {allow_unchecked: &["crash", "restart", "crash_loop", "power_loss", "failed_sync"]},
+    lost_sessions,
+    ["HOLDS"]);
+
+/// The server answers only while a variable of the body lives.
+async fn owned_by_the_body(trial: Trial) -> Verdict {
+    let owner = Arc::new(());
+    let weak = Arc::downgrade(&owner);
+    let server = move |address| {
+        let weak = weak.clone();
+        lines::serve(address, move |request| {
+            let is_gone = weak.strong_count() == 0;
+            async move { if is_gone { std::future::pending().await } else { request } }
+        })
+    };
+    unchecked(trial, server, &["get"]).await
+}
+
+trial!(a_server_may_end_with_the_body, {}, owned_by_the_body, ["HOLDS"]);
