@@ -15,14 +15,14 @@ use world::{Fault, FaultKind, Kind, Place};
 const KEY: u64 = u64::from_be_bytes(*b"variants");
 
 /// Busy nodes and early hang-ups each delay or fail many calls, so most cases have neither.
-const BUSY_ONE_IN: u64 = 6;
+const BUSY_ONE_IN: u64 = 5;
 const HANG_UPS_ONE_IN: u64 = 6;
 /// The share of such a case's calls whose clients hang up.
 const CALLS_HUNG_UP_ONE_IN: u64 = 4;
 /// The times from a request to its hang-up, in milliseconds. Most handlers take a few.
 const HANG_UP_DELAYS_MS: [u64; 4] = [0, 0, 1, 3];
 /// A busy case makes the calls of each such period at once, so that their tasks meet.
-const BURST_PERIOD: Duration = Duration::from_millis(250);
+const BURST_PERIOD: Duration = Duration::from_secs(1);
 
 impl Variation {
     /// Returns whether the case with these machines has it.

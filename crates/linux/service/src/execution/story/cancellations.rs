@@ -41,7 +41,11 @@ impl State {
             let node = self.column(*machine).filter(|node| node.index() < self.machines.len());
             let Some((node, chain)) = node.zip(awaits.first()) else { continue };
 
-            let mut text = format!("drops a future at {}", chain.join(", from "));
+            // A story cuts long lines, so the callers in between are left out.
+            let mut text = match &chain[..] {
+                [innermost, .., own] => format!("drops a future at {innermost}, from {own}"),
+                only => format!("drops a future at {}", only.concat()),
+            };
             if let Some(dropper) = dropper {
                 text += &format!(" · {dropper}");
             }
