@@ -314,6 +314,12 @@ impl Campaign<'_> {
             if let Fact::UnclearFailure(function) = fact {
                 lines
                     .push(format!("  unchecked  {}", self.describe_unclear(function, count.cases)));
+            } else if let Fact::MayWait(op) = fact {
+                lines.push(format!(
+                    "  unchecked  whether a server is stuck, in {}: {op} also waits for one client \
+                     without faults, as a `pop` or a `lock` may",
+                    plural(count.cases as usize, "case")
+                ));
             } else if let Fact::Note(text) = fact {
                 lines.push(format!("  note     {text}"));
             } else if *fact == Fact::UnaskedRecovery {

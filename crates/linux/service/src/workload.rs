@@ -85,6 +85,12 @@ pub(crate) struct Workload {
     pub(crate) ask: Ask,
 }
 
+impl Debug for Workload {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Workload").field("clients", &self.clients).finish_non_exhaustive()
+    }
+}
+
 impl Workload {
     /// Erases the types of the client code. The workload generates no operations yet.
     pub(crate) fn new<Op, Ret, F, Fut>(ask: F) -> Self

@@ -1,6 +1,6 @@
 //! Decides whether a Rust test's [`Suspicion`] is a violation.
 //!
-//! 1. It is excused if the operations in question may wait. Each has a *control* that shows this.
+//! 1. It is excused if the operations in question may wait. *Controls* show whether they do.
 //! 2. Otherwise the case runs again, with all the time that its servers may take.
 
 use super::processes::Processes;
@@ -10,9 +10,11 @@ use crate::evidence::liveness::Excuse;
 use crate::protocol::{Attempt, Patience, Ran, Request};
 use crate::scenario::config::Settings;
 use crate::scenario::timing::FINISH_TIMEOUT;
-use crate::scenario::{ServiceCase, roles, starts};
+use crate::scenario::{ServiceCase, starts};
 use checkers::Verdict;
 use explorer::Data;
+use explorer::output::one_line;
+use node::NodeId;
 use std::time::Duration;
 use world::{Call, Network, Seed};
 
@@ -23,8 +25,9 @@ const START_TIME: Duration = Duration::from_secs(5);
 /// How long a control waits for each answer, unless the test's clients wait longer.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-const NOTE: &str = "some operations get no answer even alone and without faults, as a `pop` or a \
-    `lock` may. So a server that did not answer those, or kept their connections, was not judged";
+/// The most operations that a control tries as the cause of a wait, and as the one that waits.
+const MAX_CAUSES: usize = 32;
+const MAX_WAITERS: usize = 4;
 
 impl Processes {
     /// Returns the final result of a Rust test's case, given its `first` run.
@@ -47,31 +50,65 @@ impl Processes {
         let Some(suspicion) = &ran.liveness.suspicion else { return ran };
         let Some(case) = case_as_run(request, &ran) else { return ran };
 
-        let may_wait = |id: &u32| {
-            let call = case.calls.iter().find(|call| call.id == *id);
-            call.is_some_and(|call| self.may_wait(request, &case, call))
+        let controls = Controls { engine: self, request, case: &case, servers: &suspicion.servers };
+        let shapes = ops_of(&case, &suspicion.shapes);
+        let waits_alone = |op: &&Data| controls.has_silence(&[op]);
+        let waiter = match &suspicion.excuse {
+            Excuse::Nothing => None,
+            Excuse::AllWait => shapes.first().copied().filter(|_| shapes.iter().all(waits_alone)),
+            Excuse::SomeWait(silent) => shapes.iter().copied().find(waits_alone).or_else(|| {
+                let mut waiters = ops_of(&case, silent).into_iter().rev().take(MAX_WAITERS);
+                waiters.find(|op| controls.waits_after_another(op))
+            }),
         };
-        let is_excused = match &suspicion.excuse {
-            Excuse::Nothing => false,
-            Excuse::AllWait(calls) => calls.iter().all(may_wait),
-            Excuse::AnyWaits(calls) => calls.iter().any(may_wait),
-        };
-        if is_excused {
+
+        if let Some(op) = waiter {
             ran.liveness.suspicion = None;
-            ran.evidence.facts.insert(Fact::Note(NOTE.to_owned()));
+            ran.evidence
+                .facts
+                .insert(Fact::MayWait(one_line(&(self.workload.show)(op).unwrap_or_default())));
         }
         ran
     }
+}
 
-    /// Returns whether a call's operation may go unanswered if one client repeats it, without
-    /// faults. A control that is cut short proves nothing, so it counts as that too.
-    fn may_wait(&self, request: &Request, case: &ServiceCase, call: &Call<Data>) -> bool {
-        let control = self.control(request, self.repeating(case, call), None);
+/// Returns the different operations of some of a case's calls.
+fn ops_of<'a>(case: &'a ServiceCase, ids: &[u32]) -> Vec<&'a Data> {
+    let mut ops = Vec::new();
+    for call in case.calls.iter().filter(|call| ids.contains(&call.id)) {
+        if !ops.contains(&&call.op) {
+            ops.push(&call.op);
+        }
+    }
+    ops
+}
+
+/// The runs without faults in which one client makes some of a case's operations.
+struct Controls<'a> {
+    engine: &'a Processes,
+    request: &'a Request,
+    case: &'a ServiceCase,
+    servers: &'a [NodeId],
+}
+
+impl Controls<'_> {
+    /// Returns whether an operation goes unanswered right after some other one of the case.
+    fn waits_after_another(&self, op: &Data) -> bool {
+        let ids = Vec::from_iter(self.case.calls.iter().map(|call| call.id));
+        let others = ops_of(self.case, &ids).into_iter().take(MAX_CAUSES);
+        self.has_silence(&Vec::from_iter(others.flat_map(|other| [other, op])))
+    }
+
+    /// Returns whether any call goes unanswered if these operations are repeated in turn. A control
+    /// that is cut short proves nothing, so it counts as that too.
+    fn has_silence(&self, ops: &[&Data]) -> bool {
+        let control = self.engine.control(self.request, self.repeating(ops), None);
         control.liveness.has_silence || matches!(control.outcome.verdict, Verdict::Unknown(_))
     }
 
-    /// Returns the case of that control. Little of `case` remains, so that many cases share it.
-    fn repeating(&self, case: &ServiceCase, call: &Call<Data>) -> ServiceCase {
+    /// Returns the case of a control. Little of the original remains, so that many cases share it.
+    fn repeating(&self, ops: &[&Data]) -> ServiceCase {
+        let Self { case, engine: Processes { options, .. }, .. } = *self;
         let mut control = starts::prefix(case).unwrap_or_else(|| ServiceCase {
             seed: Seed(0),
             heal_at: Duration::ZERO,
@@ -81,16 +118,30 @@ impl Processes {
             ..case.clone()
         });
         control.end_at = FINISH_TIMEOUT;
-        control.clients.give_up = self.options.call_timeout.unwrap_or_default().max(PATIENCE);
+        control.clients.give_up = options.call_timeout.unwrap_or_default().max(PATIENCE);
         Settings::update(&mut control.nodes, |settings| settings.multi_thread = false);
 
-        // A standby may rightly leave all requests to its leader, and any member can become that.
-        let names = case.nodes.iter().map(|node| &node.name);
-        let members = roles::members(names, &case.nodes[call.to.index()].name.0);
+        let targets = self.targets();
+        let round = targets.iter().flat_map(|to| ops.iter().map(move |op| (*to, *op)));
         let count = (2 * case.calls.len()).next_power_of_two().max(MIN_REPEATS);
-        let at = START_TIME + self.options.startup_time.unwrap_or_default();
-        let repeat = |(id, to)| Call { id, at, client: 0, to, op: call.op.clone() };
-        control.calls = (0..).zip(members.into_iter().cycle()).take(count).map(repeat).collect();
+        let calls = round.cycle().take(count.max(targets.len() * ops.len()));
+
+        let at = START_TIME + options.startup_time.unwrap_or_default();
+        let call =
+            |(id, (to, op)): (u32, (_, &Data))| Call { id, at, client: 0, to, op: op.clone() };
+        control.calls = (0..).zip(calls).map(call).collect();
         control
+    }
+
+    /// Returns the servers and the other members of their groups. A standby may rightly leave all
+    /// requests to its primary, and the two can change places.
+    fn targets(&self) -> Vec<NodeId> {
+        let ServiceCase { nodes, calls, .. } = self.case;
+        let called = calls.first().map(|call| call.to).filter(|_| self.servers.is_empty());
+        let names =
+            Vec::from_iter(self.servers.iter().chain(&called).map(|id| &nodes[id.index()].name));
+
+        let all = (0..).map(NodeId).zip(nodes);
+        all.filter(|(_, node)| names.contains(&&node.name)).map(|(id, _)| id).collect()
     }
 }

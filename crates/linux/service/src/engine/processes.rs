@@ -20,6 +20,7 @@ use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snaps
 use crate::scenario::config::{Settings, Start};
 use crate::scenario::text::parse_case;
 use crate::scenario::{ServiceCase, scenes, starts, sweep};
+use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::output::one_line;
@@ -85,6 +86,7 @@ pub(super) struct Pools {
 #[derive(Debug)]
 pub(super) struct Processes {
     pub(super) options: Options,
+    pub(super) workload: Workload,
     pub(super) limits: Limits,
     pub(super) pools: Pools,
     pub(super) ledger: Arc<Ledger>,
@@ -223,6 +225,7 @@ impl Processes {
         let memory = Memory { mode, ..Memory::default() };
         Self {
             options: service.options,
+            workload: service.workload.clone(),
             limits,
             pools,
             ledger: service.ledger.clone(),

@@ -148,6 +148,8 @@ pub enum Fact {
         /// The value's text.
         value: String,
     },
+    /// A server may be stuck, but this operation also waits in a run without faults.
+    MayWait(String),
     /// The case has had this variation.
     Variation(Variation),
     /// A machine has made a claim for an invariant.
@@ -218,6 +220,7 @@ impl Fact {
             (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. }) => {
                 a == b
             }
+            (Self::MayWait(_), Self::MayWait(_)) => true,
             (Self::Uncounted(a), Self::Uncounted(b)) => a.is_like(b),
             (Self::Lost { group: a, .. }, Self::Lost { group: b, .. }) => a == b,
             (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
@@ -267,6 +270,7 @@ impl Fact {
             | Lost { quote: text, .. }
             | Invariant { name: text, .. }
             | Uncounted(UncountedOutput { example: text, .. })
+            | MayWait(text)
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery

@@ -7,12 +7,13 @@
 
 use crate::options::Options;
 use checkers::Anomaly;
+use node::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// A check that Tribunal adds to a Rust test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FinalCheck {
-    /// A server that has answered before answers again.
+    /// A server that has answered before answers again, and no operation hangs for good.
     Recovery,
     /// A server closes a connection after its client has.
     Abandoned,
@@ -57,15 +58,20 @@ pub(crate) struct Liveness {
 pub(crate) struct Suspicion {
     pub(crate) anomaly: Anomaly,
     pub(crate) excuse: Excuse,
+    /// A call for each shape of operation that the case has.
+    pub(crate) shapes: Vec<u32>,
+    /// The machines that have answered any call.
+    pub(crate) servers: Vec<NodeId>,
 }
 
-/// What would excuse a suspicion. Each list has the ids of calls with different operations.
+/// What would excuse a suspicion. Calls are given by their ids.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Excuse {
     /// Nothing would: no request is open on the connection that a server has kept.
     Nothing,
-    /// That all of these may wait, because a server has answered none.
-    AllWait(Vec<u32>),
-    /// That one of these may wait, because a server still works on some request.
-    AnyWaits(Vec<u32>),
+    /// A server has answered no operation, so all must be ones that may wait.
+    AllWait,
+    /// A server has left these calls unanswered. Some operation must be one that may wait, or make
+    /// one of them wait, as closing a gate does.
+    SomeWait(Vec<u32>),
 }

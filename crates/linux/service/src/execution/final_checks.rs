@@ -8,7 +8,7 @@
 //! Idle time costs CPU time too. As for systems, a case first takes a brief look, and runs again
 //! with all the time that a server may take only if that look is suspicious.
 
-use super::calls::clients::is_answer;
+use super::calls::clients::Ending;
 use super::findings::panics::{self, block_on};
 use super::state::agenda::Due;
 use super::state::{SharedRun, State};
@@ -20,8 +20,9 @@ use crate::protocol::Patience;
 use crate::scenario::config::Rule;
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::workload::{Client, Request, Workload};
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use explorer::Data;
+use explorer::output::one_line;
 use explorer::story::plural;
 use kernel::{Abandoned, control};
 use node::NodeId;
@@ -81,15 +82,15 @@ impl SharedRun {
         self.state().answers.found.suspicion = suspicion;
     }
 
-    /// Asks the servers that have not answered since the heal, until all have or the time is up.
+    /// Asks the servers that have not answered since the heal, and repeats the calls that have hung
+    /// since, until all have an answer or the time is up.
     async fn check_answers(&self, limit: Duration) -> Option<Suspicion> {
         let began = kernel::now();
         let mut asked = Vec::new();
 
         let ends = ROUND_ENDS_S.map(Duration::from_secs);
         for (round, end) in ends.into_iter().filter(|end| *end <= limit).enumerate() {
-            let silent = self.state().silent_servers();
-            if silent.is_empty() {
+            if self.state().has_all_answers() {
                 return None;
             }
 
@@ -98,39 +99,32 @@ impl SharedRun {
                 asked = self.state().probes();
             }
             let end = began + nanos(end);
-            for server in silent {
-                let last = self.state().last_answered(server);
-                let calls = if round == 0 { Vec::from_iter(last) } else { asked.clone() };
-                self.ask(server, calls, end);
-            }
+            let calls = self.state().next_round(&asked);
+            self.ask(calls, end);
 
             self.state().faults.recovered_at = end;
-            let all_answered = self.until(|state| state.silent_servers().is_empty());
-            _ = timeout(Duration::from_nanos(end - kernel::now().min(end)), all_answered).await;
+            let answered = self.until(State::has_all_answers);
+            _ = timeout(Duration::from_nanos(end.saturating_sub(kernel::now())), answered).await;
         }
 
         let state = &mut *self.state();
-        let server = *state.silent_servers().first()?;
-        state.answers.add_silence();
-        Some(state.describe_silence(server, &asked, limit))
+        let suspicion = state.describe_silence(&asked, limit)?;
+        state.answers.found.has_silence = true;
+        Some(suspicion)
     }
 
-    /// Makes these calls at once on a client's machine, and records whether any is answered by the
-    /// time `end`. They get a thread, because a client's code may block.
-    fn ask(&self, server: NodeId, calls: Vec<Call<Data>>, end: u64) {
-        let (machine, workload) = {
-            let state = self.state();
-            let machines = &state.clients.machines;
-            (machines[server.index() % machines.len()], state.clients.workload.clone())
-        };
-        let Some(workload) = workload else { return };
+    /// Makes these calls at once on a client's machine, and records those that end by the time
+    /// `end`. They get a thread, because a client's code may block.
+    fn ask(&self, calls: Vec<Call<Data>>, end: u64) {
+        let machine = self.state().clients.machines[0];
+        let Some(workload) = self.state().clients.workload.clone() else { return };
 
         let shared = self.clone();
         kernel::start(machine, move || {
             let attempts = async {
                 let tasks = LocalSet::new();
                 for call in calls {
-                    tasks.spawn_local(shared.clone().probe(workload.clone(), server, call));
+                    tasks.spawn_local(shared.clone().probe(workload.clone(), call));
                 }
                 _ = timeout(Duration::from_nanos(end.saturating_sub(kernel::now())), tasks).await;
                 connections::close_idle();
@@ -139,18 +133,24 @@ impl SharedRun {
         });
     }
 
-    async fn probe(self, workload: Workload, server: NodeId, call: Call<Data>) {
+    async fn probe(self, workload: Workload, call: Call<Data>) {
         let nodes = (0..self.state().names.len() as u16).map(NodeId);
         let servers = nodes.map(|node| self.address(node)).collect();
-        let client = Client { id: call.client, server: self.address(server), servers };
+        let client = Client { id: call.client, server: self.address(call.to), servers };
         let id = self.state().script.take_id();
 
+        let start = kernel::now();
         let result = (workload.ask)(Request { id, attempt: 1, client }, &call.op).await;
-        if is_answer(&result) {
-            let mut state = self.state();
-            state.answers.confirmed.insert(server);
-            state.notify();
+        let ending = Ending::of(&result, start);
+
+        let mut state = self.state();
+        if ending == Ending::Answered {
+            state.answers.confirmed.insert(call.to);
         }
+        if ending != Ending::Hung {
+            state.answers.hung.remove(&call.id);
+        }
+        state.notify();
     }
 
     /// Waits until the servers have closed the abandoned ones among the first `count` connections.
@@ -197,19 +197,36 @@ impl State {
         }
     }
 
-    fn silent_servers(&self) -> Vec<NodeId> {
+    /// Returns whether the check of recovery waits for nothing more.
+    fn has_all_answers(&self) -> bool {
         // `may_lose` lets a machine stay down, and the clients' own code may need it.
         let has_lost = self.machines.iter().any(|machine| machine.damage.is_lost);
-        if has_lost { Vec::new() } else { self.answers.unconfirmed() }
+        has_lost || self.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
     }
 
     fn calls(&self) -> &[Call<Data>] {
         self.case.as_ref().map_or(&[], |case| &case.calls)
     }
 
-    fn last_answered(&self, server: NodeId) -> Option<Call<Data>> {
-        let id = self.answers.last.get(&server)?;
-        self.calls().iter().find(|call| call.id == *id).cloned()
+    /// Returns the calls that still hang, on servers that have answered others.
+    fn hung_calls(&self) -> Vec<Call<Data>> {
+        let is_hung = |call: &&Call<Data>| {
+            self.answers.hung.contains(&call.id) && self.answers.last.contains_key(&call.to)
+        };
+        self.calls().iter().filter(is_hung).take(MAX_SHAPES).cloned().collect()
+    }
+
+    /// Returns the calls of a round. Without `probes`, a server gets its last answered one again.
+    fn next_round(&self, probes: &[Call<Data>]) -> Vec<Call<Data>> {
+        let mut calls = self.hung_calls();
+        for server in self.answers.unconfirmed() {
+            let is_last = |call: &&Call<Data>| self.answers.last.get(&server) == Some(&call.id);
+            let last = self.calls().iter().find(is_last).filter(|_| probes.is_empty());
+            // A new id, because the end of such a call says nothing about one that has hung.
+            let anew = |call: &Call<Data>| Call { id: u32::MAX, to: server, ..call.clone() };
+            calls.extend(probes.iter().chain(last).map(anew));
+        }
+        calls
     }
 
     fn show(&self, op: &Data) -> String {
@@ -230,12 +247,6 @@ impl State {
         let shape =
             |call: &Call<Data>| self.show(&call.op).replace(|c: char| !c.is_alphabetic(), "");
         calls.filter(|call| seen.insert(shape(call))).take(MAX_SHAPES).collect()
-    }
-
-    /// Returns the ids of the case's calls with different shapes.
-    fn distinct_calls(&self) -> Vec<u32> {
-        let calls = self.by_shape(self.calls().iter().cloned(), &mut BTreeSet::new());
-        calls.iter().map(|call| call.id).collect()
     }
 
     /// Returns calls of all shapes: those of the case, and then those that its strategy can draw.
@@ -263,18 +274,31 @@ impl State {
         kept
     }
 
-    fn describe_silence(&self, server: NodeId, asked: &[Call<Data>], time: Duration) -> Suspicion {
-        let ops = Vec::from_iter(asked.iter().map(|call| self.show(&call.op)));
+    fn describe_silence(&self, asked: &[Call<Data>], time: Duration) -> Option<Suspicion> {
+        if self.has_all_answers() {
+            return None;
+        }
+        let list = |calls: &[Call<Data>]| {
+            let ops = BTreeSet::from_iter(calls.iter().map(|call| self.show(&call.op)));
+            one_line(&Vec::from_iter(ops).join(", "))
+        };
+        let during = format!("for {} s at the end of the case", time.as_secs());
+
+        let silent = self.answers.unconfirmed();
+        let Some(server) = silent.first() else {
+            let hung = self.hung_calls();
+            let message =
+                format!("the service answers some operations, but {during} not {}", list(&hung));
+            let excuse = Excuse::SomeWait(hung.iter().map(|call| call.id).collect());
+            return Some(self.suspect(FinalCheck::Recovery, message, excuse));
+        };
+
         // The test's code may send every call to one address, whatever the case has chosen.
-        let is_everyone = self.answers.last.keys().eq(&self.silent_servers());
-        let who = if is_everyone { "the service".to_owned() } else { self.name(server) };
-        let message = format!(
-            "{who} has stopped answering: for {} s after the faults, it answered none of these \
-             operations: {}",
-            time.as_secs(),
-            explorer::output::one_line(&ops.join(", "))
-        );
-        suspect(FinalCheck::Recovery, message, Excuse::AllWait(self.distinct_calls()))
+        let is_everyone = self.answers.last.keys().eq(&silent);
+        let who = if is_everyone { "the service".to_owned() } else { self.name(*server) };
+        let message =
+            format!("{who} has stopped answering: {during}, it answered none of {}", list(asked));
+        Some(self.suspect(FinalCheck::Recovery, message, Excuse::AllWait))
     }
 
     fn describe_abandoned(&self, kept: &[Abandoned], time: Duration) -> Option<Suspicion> {
@@ -283,24 +307,35 @@ impl State {
 
         let own = Vec::from_iter(kept.iter().filter(|connection| connection.server == server));
         let clients = BTreeSet::from_iter(own.iter().map(|own| self.peer_name(own.client)));
+        let mut clients = Vec::from_iter(clients).join(", ");
+        if let Some(last_comma) = clients.rfind(',') {
+            clients.replace_range(last_comma..=last_comma, " and");
+        }
         let message = format!(
-            "{} keeps {} open, {} s after {} left",
+            "{} keeps {} open, {} s after {clients} left",
             self.peer_name(server),
             plural(own.len(), "connection"),
             time.as_secs_f64(),
-            Vec::from_iter(clients).join(" and ")
         );
         let excuse = match leaked {
             Some(_) => Excuse::Nothing,
-            None => Excuse::AnyWaits(self.distinct_calls()),
+            None => Excuse::SomeWait(self.answers.silent.clone()),
         };
-        Some(suspect(FinalCheck::Abandoned, message, excuse))
+        Some(self.suspect(FinalCheck::Abandoned, message, excuse))
     }
-}
 
-fn suspect(check: FinalCheck, message: String, excuse: Excuse) -> Suspicion {
-    let hint =
-        format!("\n  hint     if that is intended, set `allow_unchecked = [{:?}]`", check.name());
-    let anomaly = checkers::Anomaly::new("progress", check.class(), message + &hint);
-    Suspicion { anomaly, excuse }
+    fn suspect(&self, check: FinalCheck, mut message: String, excuse: Excuse) -> Suspicion {
+        message += &format!(
+            "\n  hint     Tribunal checks this with requests of its own, which are not in the \
+             trace. If it is intended, set `allow_unchecked = [{:?}]`",
+            check.name()
+        );
+        let shapes = self.by_shape(self.calls().iter().cloned(), &mut BTreeSet::new());
+        Suspicion {
+            anomaly: Anomaly::new("progress", check.class(), message),
+            excuse,
+            shapes: shapes.iter().map(|call| call.id).collect(),
+            servers: self.answers.last.keys().copied().collect(),
+        }
+    }
 }

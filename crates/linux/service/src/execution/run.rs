@@ -36,6 +36,9 @@ use world::{FaultKind, Faults};
 /// stuck.
 const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 
+/// The nanoseconds after its trace's end in which a node may still react to a client's hang-up.
+const LAST_DROP_TIME: u64 = 1_000_000_000;
+
 /// Runs a test's body without faults until it starts its clients, to learn what it declares. This
 /// also prepares the machines' disks.
 ///
@@ -520,7 +523,8 @@ impl SharedRun {
         let left = body.last().filter(|future| future.dropper.is_none()).cloned();
         let left = left.filter(|_| state.trace.closed.is_none());
         state.close_trace(verdict);
-        dropped.retain(|future| state.trace.closed.iter().all(|(end, _)| future.at <= *end));
+        let ended_at = state.trace.closed.as_ref().map_or(0, |(at, _)| *at);
+        dropped.retain(|future| future.at <= ended_at + LAST_DROP_TIME);
         state.trace.dropped = dropped;
 
         // The engine reports a suspicion only from a patient run.

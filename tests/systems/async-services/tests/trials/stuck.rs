@@ -8,12 +8,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::sync::{Mutex, Semaphore, watch};
+use tokio::time::{sleep, timeout};
 use tribunal::service::prelude::*;
 
 const SIDES: &[&str] = &["left", "right"];
-const MAY_WAIT: &str = "some operations get no answer even alone and without faults";
+const MAY_WAIT: &str = "also waits for one client without faults";
 
 trial!(
     a_deadlock_fails,
@@ -31,7 +31,7 @@ trial!(
 
 trial!(a_deadlock_is_seen_without_its_connections, {allow_unchecked: &["abandoned"]},
     |trial| unchecked(trial, |address| accounts::serve(address, Buggy), SIDES),
-    ["progress / no recovery", "the service has stopped answering: for 300 s after the faults"]);
+    ["progress / no recovery", "the service has stopped answering: for 300 s at the end of the case"]);
 
 trial!(a_deadlock_is_seen_by_its_connections, {allow_unchecked: &["recovery"]},
     |trial| unchecked(trial, |address| accounts::serve(address, Buggy), SIDES),
@@ -87,6 +87,68 @@ trial!(
     |trial| unchecked(trial, servers::reporter, &["quick", "slow"]),
     ["progress / no recovery"]
 );
+
+/// `work` has one permit, and loses it if two requests meet. `health` needs none.
+async fn leaks_a_permit(address: SocketAddr) -> io::Result<()> {
+    let permits = Arc::new(Semaphore::new(1));
+    let handle = move |request: String| {
+        let permits = permits.clone();
+        async move {
+            if request == "work" {
+                let has_waited = permits.available_permits() == 0;
+                let permit = permits.acquire().await;
+                sleep(Duration::from_millis(20)).await;
+                permit.into_iter().filter(|_| has_waited).for_each(|permit| permit.forget());
+            }
+            request
+        }
+    };
+    lines::serve(address, handle).await
+}
+
+// hyper closes a connection that its client has left, so there only this check can fail.
+trial!(a_healthy_operation_hides_no_hung_one, {allow_unchecked: &["abandoned"]},
+    |trial| unchecked(trial, leaks_a_permit, &["work", "health"]),
+    ["the service answers some operations, but for 300 s at the end of the case not \"work\""]);
+
+/// No operation waits by itself, but `pass` does between `close` and `open`.
+async fn gate(address: SocketAddr) -> io::Result<()> {
+    let is_open = watch::Sender::new(true);
+    let handle = move |request: String| {
+        let is_open = is_open.clone();
+        async move {
+            match request.as_str() {
+                "pass" => drop(is_open.subscribe().wait_for(|is_open| *is_open).await),
+                other => _ = is_open.send_replace(other == "open"),
+            }
+            request
+        }
+    };
+    lines::serve(address, handle).await
+}
+
+trial!(
+    an_operation_may_wait_because_of_another,
+    {},
+    |trial| unchecked(trial, gate, &["pass", "close", "pass", "open"]),
+    ["HOLDS", MAY_WAIT]
+);
+
+/// A standby listens only for ten seconds after each of its restarts.
+async fn with_a_standby(trial: Trial) -> Verdict {
+    let has_started = Arc::new(AtomicBool::new(false));
+    trial.node("standby").serve(move |address| {
+        let time =
+            Duration::from_secs(if has_started.swap(true, Ordering::Relaxed) { 10 } else { 0 });
+        async move {
+            _ = timeout(time, lines::serve(address, async |request| request)).await;
+            std::future::pending::<()>().await;
+        }
+    });
+    unchecked(trial, |address| lines::serve(address, async |request| request), &["get"]).await
+}
+
+trial!(a_standby_may_stop_answering, {}, with_a_standby, ["HOLDS"]);
 
 /// Answers at once, unless another request is in progress. Then it takes ten minutes.
 async fn slow_under_load(address: SocketAddr) -> io::Result<()> {

@@ -26,14 +26,36 @@ pub(in crate::execution) const NO_ANSWER: &str = "no answer in time";
 /// An error counts as a reply if its client has read data this many nanoseconds before. That is
 /// longer than a preemption.
 const REPLY_TIME: u64 = 5_000_000;
+/// A call without a reply has hung if it has lasted this many nanoseconds.
+const HANG_TIME: u64 = 500_000_000;
 /// The shortest time between two looks for a request that another task of a client sends.
 const SEND_POLL: Duration = Duration::from_millis(1);
 
-/// Returns whether a result that the calling client has just got shows that its server works. An
-/// error does if it is a reply, unlike a timeout or a refused connection.
-pub(in crate::execution) fn is_answer(result: &Answered) -> bool {
-    let last_read = || control::traffic(kernel::here()?).last_receive;
-    result.is_ok() || last_read().is_some_and(|at| kernel::now() <= at + REPLY_TIME)
+/// How a call has ended, as far as that shows whether its server works.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::execution) enum Ending {
+    /// With a result, or with an error that is a reply.
+    Answered,
+    /// With another error, and soon, as when its connection is refused.
+    Failed,
+    /// With such an error after a long wait, as by a timeout.
+    Hung,
+}
+
+impl Ending {
+    /// Classifies a result that the calling client has just got, for a call from the time `start`.
+    pub(in crate::execution) fn of(result: &Answered, start: u64) -> Self {
+        let now = kernel::now();
+        let last_read = || control::traffic(kernel::here()?).last_receive;
+
+        if result.is_ok() || last_read().is_some_and(|at| at > start && now <= at + REPLY_TIME) {
+            Self::Answered
+        } else if now < start + HANG_TIME {
+            Self::Failed
+        } else {
+            Self::Hung
+        }
+    }
 }
 
 /// Waits until the calling client has sent something since the time `start`, and then for `delay`.
@@ -128,6 +150,8 @@ impl SharedRun {
         while let Some(call) = stragglers.beside(self.next_call(id)).await {
             let crash = self.crash_in(call.id).filter(|(_, after)| *after < give_up);
             let number = self.begin(&call, process, &workload);
+            let start = kernel::now();
+            let is_calm = self.state().faults.healed;
             let mut attempts = Attempts::start(&self, &workload, &call);
             let outcome = self.await_outcome(&call, attempts.outcome(), crash, give_up);
             let result = if let Some(result) = stragglers.beside(outcome).await {
@@ -142,7 +166,7 @@ impl SharedRun {
                 }
                 Err(Failure::Info(NO_ANSWER.into()))
             };
-            self.state().note_answer(&call, is_answer(&result));
+            self.state().note_ending(&call, Ending::of(&result, start), is_calm);
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);
             self.state().finish_call(call.id, is_answered);
@@ -269,10 +293,11 @@ impl SharedRun {
 }
 
 impl State {
-    fn note_answer(&mut self, call: &Call<Data>, is_answered: bool) {
-        match is_answered {
-            true => self.answers.add(call.to, call.id, self.faults.healed),
-            false => self.answers.add_silence(),
+    /// `is_calm` is whether the call has begun after the heal.
+    fn note_ending(&mut self, call: &Call<Data>, ending: Ending, is_calm: bool) {
+        match ending {
+            Ending::Answered => self.answers.add(call.to, call.id, self.faults.healed),
+            _ => self.answers.add_silence(call.id, is_calm && ending == Ending::Hung),
         }
     }
 

@@ -10,6 +10,10 @@ pub(in crate::execution) struct Answers {
     pub(in crate::execution) last: BTreeMap<NodeId, u32>,
     /// The servers that have answered since the heal, and since the last unanswered call.
     pub(in crate::execution) confirmed: BTreeSet<NodeId>,
+    /// The ids of the calls that have gone unanswered.
+    pub(in crate::execution) silent: Vec<u32>,
+    /// Those that have hung although the faults had ended, and have not ended since.
+    pub(in crate::execution) hung: BTreeSet<u32>,
     pub(in crate::execution) found: Liveness,
 }
 
@@ -24,8 +28,10 @@ impl Answers {
 
     /// Records that a call has gone unanswered. Any server may be the cause, because the test's
     /// code chooses where a call really goes.
-    pub(in crate::execution) fn add_silence(&mut self) {
+    pub(in crate::execution) fn add_silence(&mut self, call: u32, has_hung: bool) {
         self.confirmed.clear();
+        self.silent.push(call);
+        self.hung.extend(has_hung.then_some(call));
         self.found.has_silence = true;
     }
 

@@ -22,7 +22,7 @@ impl State {
 
             let send = sends.range((message.stream, read_to)..(message.stream, u64::MAX)).next();
             let Some((&(_, end), &start)) = send else { continue };
-            if message.is_all_that_arrived && read_to < end {
+            if message.is_all_that_arrived && start < read_to && read_to < end {
                 sends.remove(&(message.stream, end));
                 let peer = self.name(address.to);
                 let text = format!(
