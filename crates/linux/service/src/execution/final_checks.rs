@@ -127,7 +127,6 @@ impl SharedRun {
                     tasks.spawn_local(shared.clone().probe(workload.clone(), call));
                 }
                 _ = timeout(Duration::from_nanos(end.saturating_sub(kernel::now())), tasks).await;
-                connections::close_idle();
             };
             block_on(&mut Builder::new_current_thread(), attempts);
         });
@@ -142,6 +141,8 @@ impl SharedRun {
         let start = kernel::now();
         let result = (workload.ask)(Request { id, attempt: 1, client }, &call.op).await;
         let ending = Ending::of(&result, start);
+        // A connection that is kept may hold a lock, for which the other calls wait.
+        connections::close_idle();
 
         let mut state = self.state();
         if ending == Ending::Answered {

@@ -8,6 +8,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tribunal::service::prelude::*;
@@ -133,6 +135,34 @@ trial!(
     |trial| unchecked(trial, gate, &["pass", "close", "pass", "open"]),
     ["HOLDS", MAY_WAIT]
 );
+
+/// Each client keeps its connection, which holds the lock from its first request on.
+async fn session_locks(trial: Trial) -> Verdict {
+    trial.node("server").serve(async |address| -> io::Result<()> {
+        let listener = TcpListener::bind(address).await?;
+        let lock = Arc::new(Mutex::new(()));
+        loop {
+            let mut stream = listener.accept().await?.0;
+            let lock = lock.clone();
+            tokio::spawn(async move {
+                let _guard = lock.lock().await;
+                while stream.read_u8().await.is_ok() && stream.write_u8(0).await.is_ok() {}
+            });
+        }
+    });
+
+    let send = keep_connection(
+        async |client: Client| Ok(TcpStream::connect(client.server).await?),
+        async |stream: &mut TcpStream, ()| {
+            stream.write_u8(0).await?;
+            Ok(stream.read_u8().await?)
+        },
+    );
+    trial.clients(3, || Just(()), send).await;
+    Verdict::Holds
+}
+
+trial!(the_checks_own_requests_do_not_block_each_other, {}, session_locks, ["HOLDS"]);
 
 /// A standby listens only for ten seconds after each of its restarts.
 async fn with_a_standby(trial: Trial) -> Verdict {
