@@ -183,3 +183,10 @@ check_crates() {
   fi
   exit $wrong
 }
+
+# Tests each release of examples/async-crates, or only those of CRATE.
+#
+# Usage: ci/check async-crates [CRATE]
+check_async_crates() {
+  CARGO_TARGET_DIR=$target/packages examples/async-crates/run.sh "$@"
+}

@@ -15,10 +15,10 @@ check_lint() {
   rustfmt --edition 2024 --check tests/benchmarks/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
     tests/{benchmarks/stateright,systems/antithesis}/src/main.rs crates/linux/kernel/loader/main.rs tests/systems/programs/packaged.rs \
     examples/services/{redis-payments,postgres-transfers,raft-kv}/*/*.rs tests/benchmarks/service-search/tests/*/main.rs \
-    tests/benchmarks/three-way/{src/bin,tests}/*.rs \
+    tests/benchmarks/three-way/{src/bin,tests}/*.rs examples/async-crates/*/*.rs \
     examples/job-queues/apalis/adapter.rs examples/systems/sagas/*/{main,faults}.rs tests/systems/{coverage/trials,races/races,races/published/tests/*}.rs
   shellcheck .ci/run ci/check ci/*/*.sh tests/systems/images/{,*/}*.sh crates/linux/image/tests/tool.sh \
-    examples/{workflows,deposits,recipes,clusters,findings,job-queues/kit}/*.sh \
+    examples/{async-crates,workflows,deposits,recipes,clusters,findings,job-queues/kit}/*.sh \
     examples/systems/{python-workers,sagas}/*.sh tests/conformance/{arm64,like-docker}/*.sh
   shellcheck --severity error --shell bash tests/systems/verdicts/*/*.sh tests/systems/{outages,clusters}/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
