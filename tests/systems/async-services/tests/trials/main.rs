@@ -61,7 +61,6 @@ where
     // The time that shrinking takes depends on the host's load.
     options.shrink_runs = Some(1000);
 
-    #[expect(clippy::disallowed_methods, reason = "only the test's own process has no role")]
     if std::env::var_os("TRIBUNAL_ROLE").is_none() {
         let _gone = std::fs::remove_dir_all(repro::folder(Path::new(repros), name, None));
     }
