@@ -103,7 +103,8 @@ fn validate(block: &str) -> Result<(), String> {
 
 /// Returns the blocks that scripts and tests read with `guide_block` and two quoted arguments.
 fn blocks_read_by_checks() -> Vec<String> {
-    let checks = scripts() + &read_all(&["crates/cli/tests/systems"], ".rs").concat();
+    let tests = ["crates/cli/tests/systems", "tests/systems/async-services/tests"];
+    let checks = scripts() + &read_all(&tests, ".rs").concat();
     let calls = ["guide_block '", "guide_block(\""].map(|call| checks.split(call).skip(1));
     let read = |call: &str| {
         let parts: Vec<_> = call.splitn(4, ['"', '\'']).collect();

@@ -9,6 +9,14 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use tribunal::service::Options;
 use tribunal::service::prelude::*;
 
+/// Returns the first block of a guide that starts with `start`.
+fn guide_block(page: &str, start: &str) -> String {
+    let path = format!("{}/../../../docs/guides/{page}", env!("CARGO_MANIFEST_DIR"));
+    let guide = std::fs::read_to_string(path).expect("a guide");
+    let mut blocks = guide.split("```").filter_map(|block| block.strip_prefix("text\n"));
+    blocks.find(|block| block.starts_with(start)).expect("such a block").to_owned()
+}
+
 #[test]
 fn the_guide_shows_a_real_deadlock() {
     let name = concat!(module_path!(), "::the_guide_shows_a_real_deadlock");
@@ -19,10 +27,7 @@ fn the_guide_shows_a_real_deadlock() {
         |trial| unchecked(trial, |address| accounts::serve(address, Buggy), &["left", "right"]);
     let text = report(name, repros, options, body);
 
-    let guide = include_str!("../../../../../docs/guides/services.md");
-    let section = guide.split_once("## A stuck server").expect("the section").1;
-    let block = section.split("```").nth(1).expect("its report");
-    for line in block.lines().skip(1) {
+    for line in guide_block("services.md", "VIOLATED   abandoned").lines() {
         assert!(text.contains(line), "expected {line:?} in:\n{text}");
     }
 }
