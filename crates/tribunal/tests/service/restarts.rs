@@ -64,7 +64,7 @@ async fn heal_waits_for_the_startup_time(trial: Trial) {
 
 reports!(
     #[ignore = "slow"]
-    a_stale_lock_file_is_unknown, {seeds: 150, faults: "crash"}, {},
+    a_stale_lock_file_is_a_stuck_server, {seeds: 150, faults: "crash"}, {},
     async |trial: Trial| {
         let machine = trial.node("server");
         let lock = machine.folder().join("lock");
@@ -74,7 +74,7 @@ reports!(
         });
         numbers_are_unique(trial).await
     },
-    [UNTESTED]);
+    ["VIOLATED   no recovery"]);
 
 reports!(
     #[ignore = "slow"]
@@ -87,7 +87,7 @@ reports!(
         });
         numbers_are_unique(trial).await
     },
-    [UNTESTED]);
+    ["UNKNOWN   the harness shares statics"]);
 
 /// Only the first call can succeed, but the body sees the restarted service.
 #[tribunal::test(seeds = 150, faults = "crash")]
