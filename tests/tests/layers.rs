@@ -68,10 +68,19 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
 fn kernel_is_layered() {
     let base =
         ["errno", "id", "memory", "payload", "os", "excerpts", "credentials", "load", "sources"];
-    let machines =
-        ["stepping", "log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
+    let machines = [
+        "breakpoints",
+        "stepping",
+        "log",
+        "readiness",
+        "eventfd",
+        "resources",
+        "machine",
+        "signal",
+        "trigger",
+    ];
     let storage = ["disk", "watch", "file", "space", "aio", "progress", "elf"];
-    let model = "clock descriptor epoll fs labels net pipe program scheduler state stretches timerfd \
+    let model = "clock descriptor epoll fs labels net pipe program scheduler state timerfd \
         transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
     assert_layered("linux/kernel", &layers, &[]);

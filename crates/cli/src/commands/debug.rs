@@ -50,12 +50,22 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut command = Command::new(&debugger);
     let is_lldb = debugger.contains("lldb");
     if is_test {
-        // The simulated kernel catches system calls with SIGSYS, so the debugger must pass that
-        // signal on to the program.
+        // The simulated kernel catches system calls and breakpoints with these signals, so the
+        // debugger must pass them on to the program.
         command.args(match is_lldb {
-            true => ["-O", "process handle --stop false --notify false --pass true SIGSYS"],
-            false => ["-iex", "handle SIGSYS nostop noprint pass"],
+            true => ["-O", "process handle --stop false --notify false --pass true SIGSYS SIGILL"],
+            false => ["-iex", "handle SIGSYS SIGILL nostop noprint pass"],
         });
+
+        let is_program = unclaimed::is_of_system(&header) || unclaimed::is_of_command(name);
+        let stop = PreemptionStop::of(&saved.text, is_program);
+        stop.iter().for_each(|stop| eprintln!("note: {}", stop.note()));
+        if stop == Some(PreemptionStop::Possible) {
+            command.args(match is_lldb {
+                true => ["-o", "breakpoint set --name tribunal_preempts"],
+                false => ["-ex", "break tribunal_preempts"],
+            });
+        }
     }
     command.args(&arguments.rest).arg(if is_lldb { "--" } else { "--args" });
     match header.engine.as_deref() {
@@ -88,6 +98,48 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         }
     }
     Err(Failure::file(rebuild::exec(&mut command).message))
+}
+
+/// Whether the debugger can stop at the preemptions that a case lists.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum PreemptionStop {
+    Possible,
+    InProgram,
+    Stepped,
+}
+
+impl PreemptionStop {
+    /// Returns `None` if the case in this file lists none.
+    fn of(file: &str, is_program: bool) -> Option<Self> {
+        let file: toml::Table = file.parse().ok()?;
+        let nodes = file.get("case")?.get("nodes")?.as_array()?.iter();
+        let lists = nodes.filter_map(|node| node.get("choices")?.get("preempt")?.as_array());
+        let preemptions = Vec::from_iter(lists.flatten());
+
+        match preemptions.iter().any(|own| own.get("instruction").is_some()) {
+            _ if preemptions.is_empty() => None,
+            _ if is_program => Some(Self::InProgram),
+            true => Some(Self::Stepped),
+            false => Some(Self::Possible),
+        }
+    }
+
+    fn note(self) -> &'static str {
+        match self {
+            Self::Possible => {
+                "the debugger stops at each preemption of an in-process thread, in \
+                 `tribunal_preempts`. Its backtrace leads to your code"
+            }
+            Self::InProgram => {
+                "the debugger cannot stop at this case's preemptions, because programs run in \
+                 other processes. `tribunal replay` names their places"
+            }
+            Self::Stepped => {
+                "the debugger cannot follow this case's preemption, which single-steps a thread, \
+                 so the case may pass here. `tribunal replay` names its place"
+            }
+        }
+    }
 }
 
 fn find_debugger() -> Result<String, Failure> {

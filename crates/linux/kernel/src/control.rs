@@ -14,8 +14,8 @@ pub use damage::{resume_syncs, rot, stall_syncs};
 pub use logs::{effects, exchange_records, records, take_excerpts};
 pub use sockets::{abandoned_connections, connection_count, shrink_buffers, traffic};
 pub use threads::{
-    clear_schedule, has_deadlocked, is_idle, preempted_calls, preempted_places, preemptions,
-    set_schedule, use_old_timing, watch_for_deadlock,
+    Preempted, clear_schedule, has_deadlocked, is_idle, preemptions, set_schedule, survey,
+    use_old_timing, watch_for_deadlock,
 };
 
 use crate::disk::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};

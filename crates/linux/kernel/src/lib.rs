@@ -41,6 +41,7 @@
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 
 mod aio;
+mod breakpoints;
 mod clock;
 pub mod control;
 mod credentials;
@@ -74,12 +75,12 @@ mod sources;
 mod space;
 mod state;
 mod stepping;
-mod stretches;
 mod syscall;
 mod timerfd;
 mod trigger;
 mod watch;
 
+pub use breakpoints::{Breakpoints, Meeting, Picker, Place, Survey};
 pub use credentials::Ownership;
 pub use disk::{Fate, Image, Loss, Profile, Rule, Snapshot, States, Unsynced, Writeback, spread};
 pub use elf::{LoadStep, plan_executable};
@@ -97,10 +98,11 @@ pub use host::{
 pub use id::{ContainerId, Id};
 pub use load::Load;
 pub use log::{Activity, Message, PacketFault, Record};
-pub use machine::{Preemption, Schedule, Traffic};
+pub use machine::{CallNumber, Point, Preemption, Schedule, Traffic};
 pub use net::dns::NameFault;
 pub use net::{Abandoned, Closing};
 pub use os::child::{Instruction, programs_are_supported};
+pub use os::code::Access;
 pub use os::files::{set_project_root, use_host_paths};
 pub use os::fingerprint::host_fingerprint;
 pub use os::hidden::hide_outputs;

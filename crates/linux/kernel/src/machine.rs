@@ -1,5 +1,6 @@
 //! Simulated machines: their addresses, clocks, schedules and incarnations.
 
+use crate::breakpoints::{Breakpoints, Place, Watched};
 use crate::id::{Id, PidNamespace};
 use crate::load::Load;
 use crate::os::child::Instruction;
@@ -45,6 +46,7 @@ pub(crate) struct Machine {
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
     pub(crate) stepped: Stepped,
+    pub(crate) watched: Watched,
     /// The resources of its closure. A program's processes have their own.
     pub(crate) resources: Resources,
     /// The number of draws in this incarnation, for each purpose.
@@ -74,27 +76,52 @@ pub struct Schedule {
     pub is_busy: bool,
     /// The load on its host, which causes long preemptions.
     pub load: Option<Load>,
-    /// The random preemptions of its programs between two instructions.
+    /// The random preemptions of its threads after any instruction.
     pub stepping: Option<Stepping>,
-    /// The calls at which threads are always preempted.
+    /// Its breakpoints, which a preemption at a [`Point::Site`] needs.
+    pub breakpoints: Option<Breakpoints>,
+    /// Where threads are always preempted.
     pub preemptions: Vec<Preemption>,
 }
 
-/// A preemption of a thread at one of its system calls, or between two of them.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// A preemption of a thread.
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Preemption {
     /// The machine's incarnation, counted from 0.
     pub incarnation: u32,
     /// The thread, counted from 0 in the order in which the incarnation started them.
     pub thread: u32,
-    /// The thread's call, counted from 1. Call 0 is the start of the thread.
-    pub call: u32,
-    /// Whether the thread is preempted after the call, rather than before it.
+    /// Where it is preempted.
+    pub point: Point,
+    /// Whether that is after the call or the site, rather than before it.
     pub after: bool,
-    /// If set, it is a program's thread, and first runs on from that call to this instruction.
-    pub instruction: Option<Instruction>,
     /// How long the thread is suspended. With zero, it only yields to the ready threads.
     pub delay: Duration,
+    /// The thread that runs next, if that is ready.
+    pub successor: Option<u32>,
+}
+
+/// A point in the life of a thread.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Point {
+    /// One of its system calls.
+    Call(CallNumber),
+    /// An instruction that follows such a call.
+    Instruction(CallNumber, Instruction),
+    /// An access to an atomic or a lock.
+    Site(Place),
+}
+
+/// One of a thread's system calls.
+///
+/// It counts from the last child that the thread has started. So a longer start of its program, as
+/// after another `import`, does not move it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CallNumber {
+    /// The number of threads and processes that it has started. With 0, calls count from its start.
+    pub children: u32,
+    /// The number of its calls since then.
+    pub calls: u32,
 }
 
 /// The purpose of a random draw. Draws for one purpose do not affect those for another.
@@ -129,6 +156,7 @@ impl Machine {
             clock: Clock::default(),
             schedule: Schedule::default(),
             stepped: Stepped::default(),
+            watched: Watched::default(),
             resources: Resources::default(),
             draws: BTreeMap::new(),
         }
@@ -179,6 +207,11 @@ impl Machine {
         let nth = self.draws.entry(purpose).or_default();
         *nth += 1;
         Rng::new(mix(key, *nth))
+    }
+
+    /// Returns its breakpoints, unless their budget is used up.
+    pub(crate) fn live_breakpoints(&self) -> Option<Breakpoints> {
+        self.schedule.breakpoints.filter(|breakpoints| self.watched.spent < breakpoints.budget)
     }
 
     /// Returns whether its schedule can preempt a thread at a system call.

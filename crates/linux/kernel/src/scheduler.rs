@@ -1,20 +1,24 @@
 //! Decides which thread runs. When all threads wait, time moves to the next timer.
 //!
 //! By default a thread runs until it blocks or its time slice ends, and ready threads run in the
-//! order in which they became ready. A machine's [`Schedule`] can also preempt its threads at
-//! system calls, and between two instructions.
+//! order in which they became ready. A machine's [`Schedule`](crate::Schedule) can also preempt its
+//! threads: at system calls, at the sites of breakpoints, and after any instruction of a stretch.
 
+mod preemption;
+mod sites;
+mod stretches;
+
+pub(crate) use preemption::{Preempted, Target};
+
+use crate::breakpoints::Trail;
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};
 use crate::log::Activity;
-use crate::machine::{Preemption, Schedule};
 use crate::memory::Addr;
 use crate::os::child::Stretch;
-use crate::os::symbols::Stack;
 use crate::program::signals::SignalStack;
 use crate::resources::{Attributes, Resources};
 use crate::state::{Event, Kernel, TimerId};
 use crate::stepping::Visits;
-use node::Rng;
 use std::collections::VecDeque;
 use std::time::Duration;
 use world::parts::nanos;
@@ -108,8 +112,9 @@ pub(crate) struct Thread {
     pub(crate) name: Option<[u8; 16]>,
     /// The stack that a closure's thread has named for its signal handlers.
     pub(crate) signal_stack: SignalStack,
-    /// Whether it has started another thread.
-    pub(crate) is_parent: bool,
+    /// The number of threads and processes that it has started, and its `calls` at the last.
+    children: u32,
+    calls_at_child: u32,
     /// Its CPU time, in nanoseconds.
     pub(crate) cpu: u64,
     /// Whether its last wait ended at the deadline.
@@ -128,6 +133,7 @@ pub(crate) struct Thread {
     pub(crate) calls: u32,
     /// The number of the system call that was last counted in `calls`.
     pub(crate) last_call: Option<i64>,
+    pub(crate) last_target: Target,
     /// The number of calls since it last blocked or yielded.
     slice: u32,
     /// The number of consecutive clock reads and yields.
@@ -140,6 +146,7 @@ pub(crate) struct Thread {
     pub(crate) stretch: Stretch,
     pub(crate) stretch_call: Option<u32>,
     pub(crate) visits: Visits,
+    pub(crate) trail: Trail,
 }
 
 impl Thread {
@@ -153,7 +160,8 @@ impl Thread {
             attributes: Attributes::default(),
             name: None,
             signal_stack: SignalStack::DISABLED,
-            is_parent: false,
+            children: 0,
+            calls_at_child: 0,
             cpu: 0,
             timed_out: false,
             timer: None,
@@ -163,6 +171,7 @@ impl Thread {
             interrupted: false,
             calls: 0,
             last_call: None,
+            last_target: Target::None,
             slice: 0,
             idle_calls: 0,
             cpu_at_work: 0,
@@ -170,6 +179,7 @@ impl Thread {
             stretch: Stretch::default(),
             stretch_call: None,
             visits: Visits::default(),
+            trail: Trail::default(),
         }
     }
 }
@@ -191,11 +201,7 @@ pub(crate) struct Scheduler {
     /// The last thread that the current system call has created or woken.
     last_readied: Option<ThreadId>,
     /// The preemptions so far.
-    pub(crate) preempted: Vec<(Id, Preemption)>,
-    /// The system call of each of them.
-    pub(crate) preempted_calls: Vec<Option<i64>>,
-    /// The stack at each that is between two instructions, by its index, if stacks are wanted.
-    pub(crate) preempted_stacks: Vec<(usize, Stack)>,
+    pub(crate) preempted: Vec<Preempted>,
     /// The lengths of those that are due to a [`Load`](crate::Load).
     long_preemptions: Vec<Duration>,
     pub(crate) deadlock: DeadlockWatch,
@@ -385,47 +391,6 @@ impl Kernel {
         nanos > 0 && *slice >= TIME_SLICE
     }
 
-    /// Preempts a thread before or after its current call, if that is due. Returns whether it was.
-    #[inline]
-    pub(crate) fn preempt(&mut self, id: ThreadId, after: bool) -> bool {
-        let thread = &self.scheduler.threads[id];
-        if thread.slice < TIME_SLICE && !self.machines[thread.machine.0].may_preempt() {
-            self.scheduler.last_readied = None;
-            return false;
-        }
-        self.draw_preemption(id, after)
-    }
-
-    fn draw_preemption(&mut self, id: ThreadId, after: bool) -> bool {
-        let due = self.draw_long_preemption(id, after);
-        let due = due.or_else(|| self.scheduled_preemption(id, after));
-        self.suspend(id, due, after)
-    }
-
-    /// Carries out a preemption, or ends a time slice that is used up. Returns whether it has.
-    pub(crate) fn suspend(&mut self, id: ThreadId, due: Option<Preemption>, after: bool) -> bool {
-        let delay = due.map(|preemption| {
-            let (machine, Preemption { thread, delay, .. }) =
-                (self.scheduler.threads[id].machine, preemption);
-            self.scheduler.preempted.push((machine, preemption));
-            self.scheduler.preempted_calls.push(self.scheduler.threads[id].last_call);
-            let time = if delay.is_zero() { String::new() } else { format!(" for {delay:?}") };
-            let text = format!("thread {thread} is preempted{time}");
-            self.record(machine, Activity::Preempt, None, text, &[]);
-            nanos(delay)
-        });
-        self.scheduler.last_readied = None;
-        let expired = after && self.scheduler.threads[id].slice >= TIME_SLICE;
-        match delay {
-            None if !expired => return false,
-            None | Some(0) => self.yield_thread(id),
-            Some(delay) => self.block(id, &[], Some(self.now.saturating_add(delay))),
-        }
-        self.scheduler.threads[id].interrupted =
-            delay.is_some() && self.programs.find(id).is_none();
-        true
-    }
-
     /// Preempts a thread for a time, before the effect with this label.
     pub(crate) fn hold(&mut self, id: ThreadId, delay: u64, label: &str) {
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
@@ -463,63 +428,6 @@ impl Kernel {
             self.yield_thread(caller);
         }
         settled
-    }
-
-    /// Draws whether its machine's load holds a thread up at its current call.
-    fn draw_long_preemption(&mut self, id: ThreadId, after: bool) -> Option<Preemption> {
-        let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
-        let machine = &self.machines[machine.0];
-        let load = machine.schedule.load?;
-
-        let mut rng = Rng::at(!machine.key(self.config.seed), [thread.into(), call.into()]);
-        if after != (call > 0 && rng.below(2) == 0) {
-            return None;
-        }
-
-        let earlier = &mut self.scheduler.long_preemptions;
-        let delay = load.delay(call, machine.threads < 2, earlier, &mut rng)?;
-        earlier.push(delay);
-        let incarnation = machine.incarnation;
-        Some(Preemption { incarnation, thread, call, after, instruction: None, delay })
-    }
-
-    fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
-        const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
-        const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
-        const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
-        const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
-        let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
-        let machine = &self.machines[machine.0];
-        let (Schedule { one_in, is_slow, preemptions, .. }, incarnation) =
-            (&machine.schedule, machine.incarnation);
-        if machine.paused {
-            return None;
-        }
-        let address = (incarnation, thread, call, after);
-        let mut at_calls = preemptions.iter().filter(|listed| listed.instruction.is_none());
-        let listed = at_calls.find(|p| (p.incarnation, p.thread, p.call, p.after) == address);
-        if listed.is_some() || !machine.preempts_at_random() {
-            return listed.copied();
-        }
-        let mut rng = Rng::at(machine.key(self.config.seed), [thread.into(), call.into()]);
-        let Scheduler { threads, last_readied, .. } = &self.scheduler;
-        let has_woken_sibling =
-            last_readied.is_some_and(|last| threads[last].machine == threads[id].machine);
-        // Preempt more often at thread starts and wakes, because they decide the order of the
-        // threads. On Linux too, a woken thread often runs before its waker continues. Some
-        // interleavings need that several times in a row, so each process draws one preemption rate
-        // and uses it for all its wakes.
-        let (chosen, delays) = match call {
-            0 => (rng.below(2) == 0, DELAYS_US),
-            _ if after && has_woken_sibling => {
-                let rate = machine.key(self.config.seed) as usize % WAKE_PER_MILLE.len();
-                (rng.per_mille(WAKE_PER_MILLE[rate]), WAKE_DELAYS_US)
-            }
-            _ => (rng.below(u64::from(*one_in)) == 0 && (rng.below(2) == 0) == after, DELAYS_US),
-        };
-        let delays = if *is_slow && delays == DELAYS_US { SLOW_DELAYS_US } else { delays };
-        let delay = Duration::from_micros(delays[rng.below(4) as usize]);
-        chosen.then_some(Preemption { incarnation, thread, call, after, instruction: None, delay })
     }
 
     /// Returns the resources of a program's process, or else of the closure on the machine `here`.
@@ -565,7 +473,8 @@ impl Kernel {
         let threads = &mut self.scheduler.threads;
         threads[child].attributes = threads[parent].attributes.inherited();
         threads[child].name = threads[parent].name;
-        threads[parent].is_parent = true;
+        threads[parent].children += 1;
+        threads[parent].calls_at_child = threads[parent].calls;
         if self.signals.mask(parent) != 0 {
             self.signals.set_mask(child, self.signals.mask(parent));
         }

@@ -4,6 +4,7 @@ use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, AddressSpace, Mapping, Memory};
 use crate::os::child;
 use crate::os::files::MemoryFile;
+use crate::os::memory::RealMemory as _;
 use crate::resources::Resources;
 use libc::{MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
 use std::cell::RefCell;

@@ -87,6 +87,8 @@ pub struct Config {
     pub lacks_aio_probes: bool,
     /// Whether a lock on a pipe, a socket or an anonymous file is unknown, as in earlier releases.
     pub locks_only_files: bool,
+    /// Whether each round of a repeated string instruction is a step, as in earlier releases.
+    pub steps_each_round: bool,
     /// The calls that fail with an error of this name where they are not modeled. Each is a system
     /// call, or the text with which a [`Halt`](crate::Halt) names the missing part of one.
     pub unsimulated: &'static [(&'static str, &'static str)],

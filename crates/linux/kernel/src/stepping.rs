@@ -1,11 +1,10 @@
-//! Draws the instructions before which threads are preempted.
+//! Draws the instructions after which single-stepped threads are preempted.
 //!
-//! An uncontended lock or an atomic makes no system call, so a race on those has none within its
-//! window. Such a window nearly always ends at an atomic instruction, and a stretch of thousands of
-//! instructions has only a few of those. A race on plain loads and stores needs stops elsewhere.
+//! Stepping finds what [breakpoints](crate::breakpoints) cannot: a race on plain loads and stores,
+//! or within an interpreter. It is slow, so it makes many stops in a stretch. Two threads that both
+//! stop often pass their windows at about the same time, and shrinking keeps the stop that matters.
 //!
-//! Stepping is slow, so most rules make many stops in a stretch. Two threads that both stop
-//! often pass their windows at about the same time, and shrinking keeps the one stop that matters.
+//! New cases have only [`Stops::Anywhere`]. The other rules replay cases that were saved unshrunk.
 
 use crate::os::child::Instruction;
 use node::Rng;

@@ -1,6 +1,7 @@
 //! The parts of a trial's report that only services have.
 
 mod probes;
+mod races;
 
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::strays::stray_warning;
@@ -95,21 +96,6 @@ impl Campaign<'_> {
         }
         let untested = untested.iter().map(|what| format!("  not exercised   {what}"));
         untested.chain(self.stepping_gap()).collect()
-    }
-
-    /// Says so if a test should have had preemptions between instructions, and cannot.
-    fn stepping_gap(&self) -> Option<String> {
-        let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
-        let gap = execution::stepping_gap().filter(|_| is_wanted)?;
-        Some(format!("  not exercised   races between instructions: {gap}"))
-    }
-
-    fn untested_races(&self) -> &'static str {
-        let [between_instructions, ..] = NOT_EXERCISED;
-        match self.totals.has(&Fact::Stepped) {
-            true => "two threads at once: one runs at a time, so memory orderings have no effect",
-            false => between_instructions,
-        }
     }
 
     /// Returns the number of cases with each kind of check.

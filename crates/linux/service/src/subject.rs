@@ -5,6 +5,7 @@ use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::{IS_OPTIMIZED, mask_signature};
 use crate::report;
+use crate::scenario::races::Coverage;
 use crate::scenario::solo_cases::OWN_KINDS;
 use crate::scenario::sweep::{Account, Size, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
@@ -115,6 +116,14 @@ impl<'a> Trials<'a> {
 
     fn account(&self, report: &Report, totals: &Totals) -> Option<Account> {
         self.service.sweep.as_ref()?.account(self.service, &Tallies::new(report.cases, totals))
+    }
+
+    /// Says how much of the test's plan a campaign has passed, if that has run each of its cases.
+    fn plan_coverage(&self, report: &Report) -> Option<Coverage> {
+        let is_whole = report.findings.is_empty() && report.known.is_empty() && report.unknown == 0;
+        let plan = self.service.plan.as_ref().filter(|_| is_whole && !report.interrupted)?;
+        let planned = self.totals().cases(&Fact::Planned) as usize;
+        (report.cases > 1).then(|| plan.coverage(self.service, planned))
     }
 
     /// Returns a budget with the number of cases that the sweep wants for it.
@@ -272,8 +281,10 @@ impl Subject for Trials<'_> {
         let has_swept = totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
         let sweep = self.service.sweep.as_ref().filter(|_| has_swept && account.is_none());
         let sweep = sweep.map(|sweep| sweep.size(self.service));
+        let plan = self.plan_coverage(report);
         if report.findings.is_empty() {
             lines.extend(sweep.map(|size| campaign.swept(size)));
+            lines.extend(campaign.races(plan));
             lines.extend(campaign.checked());
             if self.service.shares_starts() && report.cases < RERUN_EVERY {
                 lines.push(format!(
@@ -312,6 +323,9 @@ impl Subject for Trials<'_> {
             let struck = totals.cases(&Fact::Swept(true));
             evidence["sweep"] =
                 serde_json::json!({ "cases": cases, "struck": struck, "seeds": seeds });
+        }
+        if let Some(races) = campaign.races_as_json(plan) {
+            evidence["races"] = races;
         }
         if let Some(account) = account {
             evidence["journey"] = account.json;

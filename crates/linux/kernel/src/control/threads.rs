@@ -1,10 +1,11 @@
 //! The controls of the scheduler: where threads are preempted, and whether any can run.
 
+use crate::breakpoints::Survey;
 use crate::host::with_kernel;
 use crate::id::Id;
 use crate::machine::{Preemption, Schedule};
 use crate::os::symbols::Symbols;
-use crate::scheduler::DeadlockWatch;
+use crate::scheduler::{self, DeadlockWatch};
 use crate::syscall;
 use std::collections::BTreeMap;
 
@@ -28,33 +29,50 @@ pub fn clear_schedule(machine: Id) -> bool {
         != Schedule::default()
 }
 
+/// A preemption that has happened.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Preempted {
+    /// The thread's machine.
+    pub machine: Id,
+    /// What a [`Schedule`] lists to repeat it.
+    pub preemption: Preemption,
+    /// The name of the thread's last system call. A thread's start has none.
+    pub call: Option<String>,
+    /// The file or the socket of that call.
+    pub target: Option<String>,
+    /// The function and the line. Only the last few have that, and only with
+    /// [`Config::backtraces`](crate::Config::backtraces).
+    pub code: Option<String>,
+}
+
 /// Returns the preemptions so far. A [`Schedule`] that lists them gives the same run.
-pub fn preemptions() -> Vec<(Id, Preemption)> {
-    with_kernel(|kernel| kernel.scheduler.preempted.clone())
-}
-
-/// Returns the name of the system call of each of the [`preemptions`]. A thread's start has none.
-pub fn preempted_calls() -> Vec<Option<String>> {
-    with_kernel(|kernel| {
-        kernel.scheduler.preempted_calls.iter().map(|number| number.map(syscall::name)).collect()
-    })
-}
-
-/// Names the code at the last few [`preemptions`] that are between two instructions, by index.
-/// This needs [`Config::backtraces`](crate::Config::backtraces).
-pub fn preempted_places() -> BTreeMap<usize, String> {
+pub fn preemptions() -> Vec<Preempted> {
     /// Each takes about 0.1 s, and a story shows no more.
     const MAX_PLACES: usize = 6;
     with_kernel(|kernel| {
+        let (all, project) = (&kernel.scheduler.preempted, kernel.fs.host_path("".as_ref()));
         let mut symbols = Symbols::default();
-        let project = kernel.fs.host_path("".as_ref());
-        let stacks = kernel.scheduler.preempted_stacks.iter().rev().take(MAX_PLACES);
+        let stacks = all.iter().enumerate().filter_map(|(at, own)| Some((at, own.stack.as_ref()?)));
+        let stacks = stacks.rev().take(MAX_PLACES);
         let mut places = BTreeMap::from_iter(
-            stacks.filter_map(|(index, stack)| Some((*index, symbols.describe(stack, &project)?))),
+            stacks.filter_map(|(index, stack)| Some((index, symbols.describe(stack, &project)?))),
         );
         places.extend(crate::host::stop_places(&project, MAX_PLACES));
-        places
+
+        let describe = |(index, own): (usize, &scheduler::Preempted)| Preempted {
+            machine: own.machine,
+            preemption: own.preemption.clone(),
+            call: own.call.map(syscall::name),
+            target: own.target.clone(),
+            code: places.remove(&index),
+        };
+        all.iter().enumerate().map(describe).collect()
     })
+}
+
+/// Returns what a machine's breakpoints have seen, given their budget.
+pub fn survey(machine: Id, budget: u32) -> Survey {
+    with_kernel(|kernel| kernel.machines[machine.0].watched.survey(budget))
 }
 
 /// Returns whether all of a machine's threads wait for an event, and not just for time to pass.

@@ -135,6 +135,7 @@ pub fn simulate_with_snapshots<T: Send>(
         // SAFETY: the thread is joinable, and nothing else joins it.
         unsafe { libc::pthread_join(thread, std::ptr::null_mut()) };
     }
+    steps::disarm();
     let simulation = SIMULATION.try_lock().ok().and_then(|mut simulation| simulation.take());
     // Whatever has happened since a missing call may be its consequence.
     simulation
@@ -171,6 +172,7 @@ pub(super) fn prepare(config: &Config) {
     interpose::keep();
     resolve_symbols();
     stacks::prepare();
+    crate::os::code::prepare();
     steps::prepare();
     traps::prepare(!config.interpose_only);
     fibers::prepare(traps::are_enabled() && !config.real_threads);

@@ -66,7 +66,9 @@ impl InKernel {
     /// inside it.
     #[inline]
     pub(super) fn enter() -> Option<Self> {
-        let simulated = SELECTOR.with(|selector| selector.load(Ordering::Relaxed)) == 1;
+        // SAFETY: only this thread writes to it. An atomic load could have a breakpoint, whose
+        // handler calls this function.
+        let simulated = SELECTOR.with(|selector| unsafe { selector.as_ptr().read_volatile() }) == 1;
         simulated.then(|| {
             select(0);
             Self(())
@@ -89,7 +91,8 @@ impl Drop for InKernel {
 #[inline]
 fn select(value: u8) {
     compiler_fence(Ordering::SeqCst);
-    SELECTOR.with(|selector| selector.store(value, Ordering::Relaxed));
+    // SAFETY: no other thread uses it. It is not an atomic store for the reason in `enter`.
+    SELECTOR.with(|selector| unsafe { selector.as_ptr().write_volatile(value) });
     fibers::select(value);
     compiler_fence(Ordering::SeqCst);
 }
@@ -157,6 +160,9 @@ impl Locked {
             return self;
         }
         stacks::remember(&self.kernel, logged);
+        if self.kernel.log.len() > logged {
+            tribunal_preempts();
+        }
         self.switch()
     }
 
@@ -227,6 +233,13 @@ impl Locked {
         self.kernel.block(current(), channels, deadline);
         self.switch()
     }
+}
+
+/// Does nothing. `tribunal debug` has a breakpoint here, to stop at each preemption.
+#[unsafe(no_mangle)]
+#[inline(never)]
+pub(super) extern "C" fn tribunal_preempts() {
+    std::hint::black_box(());
 }
 
 /// Parks this real thread until its gate opens.

@@ -3,7 +3,7 @@
 //! Listing them neither allocates nor keeps a map, so a run that does that has the same addresses
 //! as one that does not.
 
-use super::symbols::Elf;
+use super::unwind::Elf;
 use super::{raw, suspensions};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
 use std::ops::Range;

@@ -10,8 +10,8 @@ use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd as _};
 use std::ptr::without_provenance_mut;
 
-/// Maps a whole file for reading, until the process ends. The file must have no name, and nothing
-/// may write to it any more.
+/// Maps a whole file for reading, until the process ends. Nothing may write to it any more: it has
+/// no name, or is the code of a running program.
 pub(crate) fn map_forever(file: &std::fs::File) -> io::Result<&'static [u8]> {
     let (len, fd) = (file.metadata()?.len() as usize, file.as_raw_fd());
     // SAFETY: without `MAP_FIXED`, the call affects no existing memory.
@@ -21,7 +21,7 @@ pub(crate) fn map_forever(file: &std::fs::File) -> io::Result<&'static [u8]> {
         return Err(io::Error::last_os_error());
     }
     // SAFETY: the map has `len` readable bytes, and is never removed. They do not change, because
-    // the only descriptor that can write to the file is that of `Image::store`, which has finished.
+    // `Image::store` has finished with its file, and linkers replace a binary instead of editing it.
     Ok(unsafe { std::slice::from_raw_parts(start.cast(), len) })
 }
 

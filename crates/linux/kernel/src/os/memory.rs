@@ -1,5 +1,6 @@
-//! The memory of a caller that runs in this process.
+//! Reads and writes the memory of the code under test, in this process or in another.
 
+use super::raw;
 use crate::errno::{Errno, fail};
 use crate::memory::{Addr, Memory};
 use std::ptr;
@@ -45,5 +46,70 @@ impl Memory for LocalMemory {
             unsafe { ptr::copy_nonoverlapping(bytes.as_ptr(), to, bytes.len()) };
         }
         Ok(())
+    }
+}
+
+/// A process's memory, as the real kernel sees it: a bad address is an error, and no fault.
+pub(crate) trait RealMemory {
+    fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno>;
+
+    fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno>;
+}
+
+/// The real memory of this process.
+///
+/// A write changes memory behind the compiler's back. So use it only for what the code under test
+/// was about to write itself.
+pub(crate) struct CheckedMemory;
+
+impl RealMemory for CheckedMemory {
+    fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
+        ProcessMemory(raw::thread_id()).read(address, into)
+    }
+
+    fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
+        ProcessMemory(raw::thread_id()).write(address, bytes)
+    }
+}
+
+/// The memory of the real thread with this id.
+pub(super) struct ProcessMemory(pub(super) i32);
+
+impl RealMemory for ProcessMemory {
+    fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
+        // SAFETY: the local range is `into`, which may be overwritten.
+        unsafe { self.copy(libc::SYS_process_vm_readv, into.as_mut_ptr(), address, into.len()) }
+    }
+
+    fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
+        // SAFETY: the local range is `bytes`, which this call only reads.
+        unsafe { self.copy(libc::SYS_process_vm_writev, bytes.as_ptr(), address, bytes.len()) }
+    }
+}
+
+impl ProcessMemory {
+    /// Calls `process_vm_readv` or `process_vm_writev`, as `number` selects.
+    ///
+    /// # Safety
+    /// The `len` bytes at `local` must be valid for what the call does to them.
+    unsafe fn copy(
+        &self,
+        number: i64,
+        local: *const u8,
+        remote: Addr,
+        len: usize,
+    ) -> Result<(), Errno> {
+        if len == 0 {
+            return Ok(());
+        }
+        let (local, remote) = ([local.expose_provenance(), len], [remote.0, len]);
+        let (local, remote) = (local.as_ptr() as usize, remote.as_ptr() as usize);
+        // SAFETY: both vectors are alive, and the caller vouches for the local range. The real
+        // kernel checks the remote one.
+        match unsafe { raw::syscall(number, [self.0 as usize, local, 1, remote, 1, 0]) } {
+            count if count == len as isize => Ok(()),
+            0.. => fail(libc::EFAULT),
+            errno => fail(-errno as i32),
+        }
     }
 }

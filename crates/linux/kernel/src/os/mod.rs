@@ -4,6 +4,7 @@
 
 pub(crate) mod areas;
 pub(crate) mod child;
+pub(crate) mod code;
 pub(crate) mod executable;
 pub(crate) mod files;
 pub(crate) mod fingerprint;
@@ -14,8 +15,11 @@ pub(crate) mod lists;
 pub(crate) mod maps;
 pub(crate) mod memory;
 pub(crate) mod raw;
+pub(crate) mod spins;
 mod suspensions;
 pub(crate) mod symbols;
+pub(crate) mod unwind;
+pub(crate) mod x86;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

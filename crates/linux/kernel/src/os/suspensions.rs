@@ -3,7 +3,7 @@
 //! Such a block is described as an enum, with a variant for each state that is declared at the
 //! state's `await`. Line tables alone do not have that.
 
-use super::symbols::{Elf, section};
+use super::unwind::{Elf, section};
 use addr2line::gimli::{self, AttributeValue, EndianSlice, LittleEndian, UnitOffset, UnitRef};
 use object::Object as _;
 use std::path::PathBuf;

@@ -3,18 +3,16 @@
 //! An atomic instruction is usually deep in a lock of the language's library, which tells its user
 //! nothing. So the stack is unwound by the binary's tables, up to the first frame of other code.
 
-use addr2line::gimli::{self, CfaRule, RegisterRule, UnwindSection as _, X86_64};
-use object::read::elf::ElfFile64;
-use object::{Object as _, ObjectSection as _, ObjectSegment as _, ObjectSymbol as _};
+use super::unwind::{Elf, Frame, Tables, section};
+use addr2line::gimli;
+use object::{Object as _, ObjectSegment as _, ObjectSymbol as _};
 use std::collections::BTreeMap;
 use std::path::Path;
-
-pub(super) type Elf<'a> = ElfFile64<'a, object::LittleEndian>;
 
 const MAX_FRAMES: usize = 24;
 
 /// The beginnings of the names of functions, and the parts of paths, that belong to a language.
-const RUNTIME_FUNCTIONS: [&str; 9] =
+pub(super) const RUNTIME_FUNCTIONS: [&str; 9] =
     ["core::", "std::", "alloc::", "hashbrown::", "__", "_ZNSt", "runtime.", "sync.", "sync/"];
 const RUNTIME_PATHS: [&str; 6] =
     ["/rustc/", "/rust/library/", "/usr/include/", "/libc.so", "/libstdc++", "/ld-linux"];
@@ -28,14 +26,6 @@ pub(crate) struct Stack {
     pub(crate) bytes: Vec<u8>,
     /// The text of its process's `/proc/self/maps`.
     pub(crate) maps: String,
-}
-
-/// The registers that lead from one frame to its caller's.
-#[derive(Clone, Copy)]
-struct Frame {
-    ip: u64,
-    sp: u64,
-    bp: u64,
 }
 
 pub(crate) struct Place {
@@ -76,7 +66,7 @@ impl Symbols {
 
         let inlined = source_places(&elf, address).filter(|inlined| !inlined.is_empty());
         places.extend(inlined.unwrap_or_else(|| Vec::from_iter(symbol_place(&elf, address, path))));
-        caller(&elf, address, frame, stack)
+        Tables::of(&elf).layout(address)?.caller(frame, &stack.bytes, stack.sp)
     }
 }
 
@@ -94,10 +84,20 @@ pub(crate) fn name_first_own(places: &[Place], project: &Path) -> Option<String>
 
 impl Place {
     fn is_own(&self) -> bool {
-        let function = self.function.trim_start_matches('<');
-        !RUNTIME_FUNCTIONS.iter().any(|start| function.starts_with(start))
+        !starts_with_any(&self.function, &RUNTIME_FUNCTIONS)
             && !RUNTIME_PATHS.iter().any(|part| self.file.contains(part))
     }
+}
+
+/// Returns whether a function's path has one of these beginnings. A method belongs to its type, or
+/// to its trait if the type is a generic or a primitive one.
+pub(super) fn starts_with_any(function: &str, beginnings: &[&str]) -> bool {
+    let path = match function.strip_prefix('<').map(|rest| (rest, rest.split_once(" as "))) {
+        Some((_, Some((own_type, of_trait)))) if !own_type.contains("::") => of_trait,
+        Some((rest, _)) => rest,
+        None => function,
+    };
+    beginnings.iter().any(|beginning| path.starts_with(beginning))
 }
 
 /// Returns the file and the offset in it of an address, if this line of the maps has that.
@@ -109,17 +109,7 @@ fn mapped_file(line: &str, address: u64) -> Option<(&str, u64)> {
     Some((&line[line.find('/')?..], offset + (address - start)))
 }
 
-/// Returns the bytes of a section. A compressed one counts as empty.
-pub(super) fn section<'a>(
-    elf: &Elf<'a>,
-    name: &str,
-) -> gimli::EndianSlice<'a, gimli::LittleEndian> {
-    let data = elf.section_by_name(name).and_then(|section| section.compressed_data().ok());
-    let plain = data.filter(|data| data.format == object::CompressionFormat::None);
-    gimli::EndianSlice::new(plain.map_or(&[], |data| data.data), gimli::LittleEndian)
-}
-
-fn demangle(name: &[u8]) -> String {
+pub(super) fn demangle(name: &[u8]) -> String {
     format!("{:#}", backtrace::SymbolName::new(name))
 }
 
@@ -145,32 +135,4 @@ fn symbol_place(elf: &Elf<'_>, address: u64, path: &str) -> Option<Place> {
     let mut symbols = elf.symbols().chain(elf.dynamic_symbols());
     let symbol = symbols.find(|symbol| address.wrapping_sub(symbol.address()) < symbol.size())?;
     Some(Place { function: demangle(symbol.name_bytes().ok()?), file: path.to_owned(), line: None })
-}
-
-/// Unwinds one frame. The result's `ip` is within the instruction that has made the call.
-fn caller(elf: &Elf<'_>, address: u64, frame: Frame, stack: &Stack) -> Option<Frame> {
-    let table = gimli::EhFrame::from(section(elf, ".eh_frame"));
-    let start = elf.section_by_name(".eh_frame")?.address();
-    let bases = gimli::BaseAddresses::default().set_eh_frame(start);
-    let context = &mut gimli::UnwindContext::new();
-    let row = table
-        .unwind_info_for_address(&bases, context, address, gimli::EhFrame::cie_from_offset)
-        .ok()?;
-
-    let sp = match *row.cfa() {
-        CfaRule::RegisterAndOffset { register: X86_64::RSP, offset } => {
-            frame.sp.wrapping_add_signed(offset)
-        }
-        CfaRule::RegisterAndOffset { register: X86_64::RBP, offset } => {
-            frame.bp.wrapping_add_signed(offset)
-        }
-        _ => return None,
-    };
-    let saved = |register| {
-        let RegisterRule::Offset(offset) = row.register(register)? else { return None };
-        let index = sp.wrapping_add_signed(offset).checked_sub(stack.sp)?;
-        Some(u64::from_le_bytes(*stack.bytes.get(index as usize..)?.first_chunk()?))
-    };
-    let bp = saved(X86_64::RBP).unwrap_or(frame.bp);
-    Some(Frame { ip: saved(X86_64::RA)?.checked_sub(1)?, sp, bp })
 }

@@ -11,6 +11,7 @@
 //! That process starts as `crates/linux/kernel/loader`, a static executable that the build script
 //! compiles and this crate embeds. It traps every call, and passes it on through shared memory.
 
+mod breakpoints;
 mod exec;
 mod frame;
 mod job;
@@ -27,6 +28,7 @@ mod stops;
 pub(crate) mod timers;
 pub(crate) mod workers;
 
+pub(crate) use breakpoints::Departure;
 pub(crate) use exec::Image;
 pub use job::Job;
 pub use reports::{Report, TAP};
@@ -39,6 +41,7 @@ use crate::errno::{Errno, SysResult, fail};
 use crate::id::{INIT, Id, Ino, Pid, ThreadId};
 use crate::memory::Addr;
 use crate::os::child;
+use crate::os::code::Site;
 use crate::progress::Progress;
 use crate::resources::Resources;
 use crate::scheduler::{Channel, FutexKey};
@@ -91,6 +94,7 @@ pub(crate) struct Programs {
     /// Whether any process has installed a seccomp filter.
     pub(crate) has_seccomp_filter: bool,
     pub(crate) missing: Missing,
+    patches: breakpoints::Patches,
     pub(crate) offers: snapshots::Offers,
     pub(crate) workers: workers::Workers,
 }
@@ -159,6 +163,8 @@ pub(crate) struct Task {
     pub(crate) real: Arc<child::Thread>,
     pub(crate) registers: Registers,
     pub(crate) state: State,
+    /// The breakpoint before which it stands.
+    site: Option<Site>,
     /// How often it has been found spinning since its last trap.
     pub(crate) spins: u32,
     /// The call that has failed with `EMFILE` and not succeeded since, and the number of failures.
@@ -220,6 +226,7 @@ impl Task {
             real,
             registers,
             state: State::New,
+            site: None,
             spins: 0,
             descriptor_failures: None,
             was_stopped: false,
@@ -430,7 +437,8 @@ impl Kernel {
         self.descriptors.fork(parent, pid);
         self.fs.fork(parent, pid);
         self.set_credentials(pid, self.credentials_of(parent).clone());
-        let id = self.programs.next_space();
+        let (old, id) = (self.programs.process(parent).space.id, self.programs.next_space());
+        self.programs.patches.fork(old, id);
         let Process { machine, group, session, image, space, actions, resources, job, .. } =
             self.programs.process(parent);
         let space = if shares_memory { space.clone() } else { Arc::new(space.fork(id)) };

@@ -82,6 +82,7 @@ impl Kernel {
             self.scheduler.threads[thread].short_sleeps = 0;
         }
         self.scheduler.threads[thread].last_call = Some(number);
+        self.scheduler.threads[thread].last_target = super::describe::target(number, registers);
         self.charge(thread, idle);
         if idle && number != libc::SYS_sched_yield {
             self.hasten_call(thread);

@@ -20,6 +20,7 @@ use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
 use crate::scenario::event::RunData;
+use crate::scenario::races::Plan;
 use crate::scenario::text::parse_case;
 use crate::scenario::{AnyService, FirstRun};
 use crate::trial::{Body, Trial};
@@ -125,6 +126,13 @@ pub fn campaign_from(
     let [quiet, loud, warm, usual, other] = outputs.map(servers);
     let pools = Pools { quiet, loud, warm, usual, other };
     let engine = Arc::new(Processes::new(limits, pools, &service, mode, judge));
+    if service.has_only_tester() {
+        let engine = engine.clone();
+        service.plan = Some(Plan::new(move |case| {
+            let text = toml::to_string(case).unwrap_or_default();
+            engine.run_cold(&text, Detail::Data).insight.survey
+        }));
+    }
     Ok((service, engine))
 }
 

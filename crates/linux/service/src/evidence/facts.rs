@@ -105,6 +105,17 @@ pub enum Fact {
     LongPreemption,
     /// A thread was preempted between two instructions.
     Stepped,
+    /// Threads have passed breakpoints.
+    Breakpoints {
+        /// The number of different sites, each with its callers.
+        places: u32,
+    },
+    /// The case is from the plan of schedules.
+    Planned,
+    /// The breakpoints have used up their budget.
+    BreakpointsRanOut,
+    /// A program could get none, because its functions are unknown or its code cannot be changed.
+    OpaqueCode,
     /// The case is in the scene of this write of a journey.
     Scene(String),
     /// The case has sent one of a journey's writes.
@@ -295,6 +306,10 @@ impl Fact {
             | Preempted
             | LongPreemption
             | Stepped
+            | Breakpoints { .. }
+            | Planned
+            | BreakpointsRanOut
+            | OpaqueCode
             | Scene(_)
             | Sent { .. }
             | Matched { .. }

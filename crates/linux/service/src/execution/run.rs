@@ -190,6 +190,7 @@ fn first_run(
             expected: Expected::Holds,
             runs_programs,
             runs_libtest: false,
+            plan: None,
             first_run,
             ledger: Default::default(),
             sweep: Default::default(),
@@ -305,6 +306,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         drift.extend(state.case.iter().flat_map(|case| vary::drift(&case.nodes, &state.varied)));
         insight = Insight {
             names,
+            survey: std::mem::take(&mut state.trace.survey),
             commits: commit_times(&exchanges),
             ..state.insight(effects, &outcome.verdict)
         };
@@ -391,6 +393,7 @@ fn configure(
         lacks_aio: settings.revision < 3,
         blocking_aio: !settings.follows(Rule::QueuedAio),
         lacks_aio_probes: !settings.follows(Rule::AioProbes),
+        steps_each_round: !settings.follows(Rule::WholeStrings),
         locks_only_files: !settings.follows(Rule::LocksOnPipes),
         date: settings.start_date(options.resumes_at),
         unsimulated: options.unsimulated,
@@ -407,11 +410,12 @@ fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
     state.add_stray_writes();
     state.add_assumptions();
     state.trace.preemptions = control::preemptions();
-    state.trace.preempted_calls = control::preempted_calls();
-    state.trace.preempted_places = control::preempted_places();
-    if state.trace.preemptions.iter().any(|(_, preemption)| preemption.instruction.is_some()) {
+    let is_between_calls =
+        |own: &control::Preempted| !matches!(own.preemption.point, kernel::Point::Call(_));
+    if state.trace.preemptions.iter().any(is_between_calls) {
         state.collector.add(Fact::Stepped);
     }
+    state.trace.survey = state.survey();
     state.add_solo_facts();
     state.trace.closings = control::closings(0);
     state.trace.closings.retain(|closing| closing.at <= ended_at);

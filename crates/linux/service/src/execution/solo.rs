@@ -288,7 +288,7 @@ impl State {
 
     /// Records what has set a solo case apart from an ordinary run of its test.
     pub(super) fn add_solo_facts(&mut self) {
-        let delays = self.trace.preemptions.iter().map(|(_, preemption)| preemption.delay);
+        let delays = self.trace.preemptions.iter().map(|own| own.preemption.delay);
         let Some(longest) = delays.max().filter(|_| self.solo.tester.is_some()) else { return };
 
         self.collector.add(Fact::Preempted);

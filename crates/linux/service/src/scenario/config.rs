@@ -2,9 +2,11 @@
 //! its disk's behavior.
 
 mod preemption;
+mod races;
 mod settings;
 
-pub(crate) use preemption::{Instruction, Preemption, Stepping, Stops, draw_stepping};
+pub(crate) use preemption::{Access, Instruction, Place, Preemption, Surroundings};
+pub(crate) use races::{Breakpoints, Picker, Stepping, Stops};
 pub(crate) use settings::{
     Rule, Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
 };
@@ -64,7 +66,10 @@ pub(crate) struct Choices {
     /// If set instead, each thread has a shorter one after this many calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_period: Option<u32>,
-    /// If set, its threads are also preempted between instructions, at random.
+    /// If set, its threads can be preempted at atomics and locks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) breakpoints: Option<Breakpoints>,
+    /// If set instead, they are single-stepped, and preempted after random instructions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stepping: Option<Stepping>,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
@@ -225,12 +230,14 @@ impl Choices {
         self.long_preemption_rarity = None;
         self.long_preemption_period = None;
         self.stepping = None;
+        self.breakpoints = None;
     }
 
     pub(crate) fn preempts_at_random(&self) -> bool {
         self.preempt_one_in.is_some()
             || self.slow
             || self.stepping.is_some()
+            || self.breakpoints.is_some_and(|breakpoints| breakpoints.picker.is_some())
             || self.long_preemption_rarity.or(self.long_preemption_period).is_some()
     }
 

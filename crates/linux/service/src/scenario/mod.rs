@@ -7,6 +7,7 @@ pub(crate) mod faults;
 mod fit;
 pub(crate) mod places;
 pub(crate) mod programs;
+pub(crate) mod races;
 pub(crate) mod roles;
 pub mod scenes;
 mod shrink;
@@ -144,6 +145,8 @@ pub struct Service {
     pub(crate) ledger: Arc<Ledger>,
     /// The planned cases that a campaign mixes with its random ones.
     pub sweep: Option<Box<dyn sweep::Sweep>>,
+    /// The same for a test without machines: its schedules, in order.
+    pub(crate) plan: Option<races::Plan>,
 }
 
 /// The results of the run that precedes all cases. Only it runs the machines' setup commands.
@@ -168,6 +171,11 @@ impl Service {
                 self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
             settings.pins_versions = self.faults.includes(ServiceKind::Upgrade);
         });
+    }
+
+    /// Returns how long the body may run after the faults and the calls have ended.
+    fn finish_timeout(&self) -> Duration {
+        self.options.finish_timeout.unwrap_or(timing::FINISH_TIMEOUT)
     }
 
     fn group(&self, Name(name): &Name) -> Option<&Group> {
@@ -279,17 +287,22 @@ impl Scenario for Service {
             solo_cases::vary(case, self);
         }
         variations::draw(case, self);
-        config::draw_stepping(case, self);
+        races::draw(case, self);
         self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
         vary::draw(case, self);
     }
 
     fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
-        self.sweep.as_ref().map_or(Err(index), |sweep| sweep.seed(self, index))
+        match (&self.sweep, &self.plan) {
+            (Some(sweep), _) => sweep.seed(self, index),
+            (_, Some(plan)) => plan.seed(self, index),
+            _ => Err(index),
+        }
     }
 
     fn planned_case(&self, seed: Seed) -> Option<ServiceCase> {
-        self.sweep.as_ref()?.case(self, seed)
+        let planned = self.plan.as_ref().and_then(|plan| plan.case(self, seed));
+        planned.or_else(|| self.sweep.as_ref()?.case(self, seed))
     }
 
     fn own_faults(&self, nodes: &[Config]) -> Vec<(u32, String)> {
@@ -381,7 +394,9 @@ impl Scenario for Service {
     }
 
     fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
-        let steps = Some(self.other_steps(case)).filter(|steps| !steps.is_empty());
+        let mut steps = self.other_steps(case);
+        steps.truncate(anchors::MAX_WITHOUT_PREEMPTIONS);
+        let steps = Some(steps).filter(|steps| !steps.is_empty());
         steps.unwrap_or_else(|| anchors::neighbors(case, &anchors::Timeline::new(case, run), self))
     }
 

@@ -16,7 +16,7 @@ pub use crate::evidence::CaseResult;
 use super::config::{Config, Name, Settings};
 use super::faults::{self, FIRST_ID, ServiceFault};
 use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
-use super::{Service, ServiceCase, programs, starts};
+use super::{Service, ServiceCase, programs, races, starts};
 use crate::evidence::{Fact, Totals};
 use crate::options::Options;
 use explorer::{Data, Finding};
@@ -150,7 +150,7 @@ pub(crate) fn has(case: &ServiceCase) -> bool {
 /// Returns the seed with which a case runs. Every swept case runs with the seed of the runs that
 /// it was planned from, because other random numbers could lead to other steps.
 pub(crate) fn run_seed(case: &ServiceCase) -> Seed {
-    if has(case) { seed_at(0) } else { case.seed }
+    if has(case) { seed_at(0) } else { races::run_seed(case.seed).unwrap_or(case.seed) }
 }
 
 /// Returns the event at which a swept case has its fault or hold.

@@ -47,7 +47,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let (startup, heal_at) = (options.startup_time.unwrap_or_default(), case.heal_at);
     case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += startup);
     let setup = setup_time(service);
-    case.end_at = case.heal_at + setup + startup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
+    case.end_at = case.heal_at + setup + startup + service.finish_timeout();
     // In most cases, calls and faults wait until the setup is done. In the rest, faults can also
     // hit the service's startup.
     let waits = if service.shares_starts() { starts::of(case).is_some() } else { rng.below(4) > 0 };

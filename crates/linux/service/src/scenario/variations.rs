@@ -72,10 +72,13 @@ fn make_busy(case: &mut ServiceCase, service: &Service) {
     for Config { name, choices, .. } in &mut case.nodes {
         choices.busy = service.can_hit(name, FaultKind::Pause);
     }
-    if !Variation::BusyNode.is_in(&case.nodes) {
-        return;
+    if Variation::BusyNode.is_in(&case.nodes) {
+        make_bursts(case);
     }
+}
 
+/// Makes the calls of each period at once.
+pub(super) fn make_bursts(case: &mut ServiceCase) {
     let mut burst = None;
     for call in case.calls.iter_mut().filter(|call| call.at < case.heal_at) {
         burst.take_if(|start| call.at >= *start + BURST_PERIOD);

@@ -15,7 +15,7 @@ use std::path::Path;
 use world::{Edge, Fault, Place};
 
 /// The most neighbors of one saved case to try.
-pub const MAX_NEIGHBORS: usize = 16;
+pub const MAX_NEIGHBORS: usize = 64;
 
 /// Replays a saved case. With `repeat`, a run that differs from the saved one is repeated, to tell
 /// changed code from nondeterminism.

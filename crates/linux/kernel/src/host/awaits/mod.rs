@@ -82,7 +82,12 @@ pub struct DroppedFuture {
 /// # Errors
 /// If this host or this build does not allow it.
 pub fn watch_drops() -> Result<(), Unwatched> {
-    let _inside = InKernel::enter();
+    let inside = InKernel::enter();
+    // The two kinds of breakpoints could share a byte.
+    if let Some(mut simulation) = inside.as_ref().map(InKernel::lock) {
+        simulation.kernel.machines.iter_mut().for_each(|own| own.schedule.breakpoints = None);
+    }
+    super::steps::disarm();
     drops::arm()
 }
 

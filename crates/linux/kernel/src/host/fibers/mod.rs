@@ -95,7 +95,9 @@ pub(super) fn selector() -> *const u8 {
 #[inline]
 pub(super) fn select(value: u8) {
     compiler_fence(Ordering::SeqCst);
-    SELECTOR.store(value, Relaxed);
+    // SAFETY: only the carrier writes to it, and Linux reads it on that thread. An atomic store
+    // could have a breakpoint, whose handler calls this function.
+    unsafe { SELECTOR.as_ptr().write_volatile(value) };
     compiler_fence(Ordering::SeqCst);
 }
 

@@ -1,4 +1,4 @@
-//! Single-steps a closure's thread, to preempt it between two instructions.
+//! Preempts a closure's thread between two instructions: at [`breakpoints`], or by single steps.
 //!
 //! With the processor's *trap flag* set, each instruction raises `SIGTRAP`. The handler counts it,
 //! and at a stop it switches threads as a system call would. The simulated kernel lives in the same
@@ -10,14 +10,19 @@
 //! - Stepping ends where the harness takes a lock. See [`end_stepping`].
 //! - A stopped thread has its rivals checked for [spinning](spins).
 
+mod breakpoints;
 mod spins;
+mod stubs;
 
+pub(super) use breakpoints::disarm;
 pub(super) use spins::{SPIN_CHECK_INTERVAL, check_for_spinning};
 
 use super::threads::{InKernel, Locked, current};
 use super::{drops, stacks};
+use crate::machine::Point;
 use crate::os::child::{Instruction, Opcode};
-use crate::os::raw;
+use crate::os::memory::CheckedMemory;
+use crate::os::{raw, x86};
 use libc::{REG_EFL, REG_RIP, REG_RSP, c_int, c_void, siginfo_t, ucontext_t};
 use std::cell::Cell;
 use std::hint::black_box;
@@ -72,7 +77,7 @@ pub fn stepping_gap() -> Option<&'static str> {
 
 fn steppable_code() -> Result<Range<u64>, &'static str> {
     if !raw::has_user_dispatch() {
-        return Err("single-stepping needs Syscall User Dispatch");
+        return Err("preempting there needs Syscall User Dispatch");
     }
     own_code().filter(uses_libc_malloc).ok_or(
         "this test has its own allocator, in which no thread may stop. Use the default one, or \
@@ -80,20 +85,27 @@ fn steppable_code() -> Result<Range<u64>, &'static str> {
     )
 }
 
-fn own_code() -> Option<Range<u64>> {
+fn headers() -> &'static [libc::Elf64_Phdr] {
     // SAFETY: Linux passes the address and the number of the executable's headers, which stay
     // mapped and never change.
-    let (address, headers) = unsafe {
-        let address = libc::getauxval(libc::AT_PHDR);
-        let first = std::ptr::with_exposed_provenance::<libc::Elf64_Phdr>(address as usize);
-        (address, std::slice::from_raw_parts(first, libc::getauxval(libc::AT_PHNUM) as usize))
-    };
+    unsafe {
+        let first = std::ptr::with_exposed_provenance(libc::getauxval(libc::AT_PHDR) as usize);
+        std::slice::from_raw_parts(first, libc::getauxval(libc::AT_PHNUM) as usize)
+    }
+}
 
-    let base = address - headers.iter().find(|header| header.p_type == libc::PT_PHDR)?.p_vaddr;
-    let code = headers
+/// Returns what this process adds to the addresses in its executable.
+fn bias() -> Option<u64> {
+    let own = headers().iter().find(|header| header.p_type == libc::PT_PHDR)?;
+    Some(headers().as_ptr().addr() as u64 - own.p_vaddr)
+}
+
+fn own_code() -> Option<Range<u64>> {
+    let code = headers()
         .iter()
         .find(|header| header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_X != 0)?;
-    Some(base + code.p_vaddr..base + code.p_vaddr + code.p_memsz)
+    let start = bias()? + code.p_vaddr;
+    Some(start..start + code.p_memsz)
 }
 
 /// Returns whether Rust allocates from the C library.
@@ -129,10 +141,14 @@ fn is_own_code(address: u64) -> bool {
 /// as one of a logger, is part of the stretch around it.
 pub(super) fn plan(simulation: &mut Locked, is_counted: bool) {
     spins::forget();
+    if is_counted {
+        breakpoints::update(simulation);
+    }
+
     let machine = simulation.machine();
     let schedule = &simulation.kernel.machines[machine.0].schedule;
     let is_wanted = schedule.stepping.is_some()
-        || schedule.preemptions.iter().any(|listed| listed.instruction.is_some());
+        || schedule.preemptions.iter().any(|listed| matches!(listed.point, Point::Instruction(..)));
 
     let may_step = is_wanted
         && (is_counted || MODE.get() == Mode::Suspended)
@@ -146,6 +162,7 @@ pub(super) fn plan(simulation: &mut Locked, is_counted: bool) {
 }
 
 fn continue_stretch(simulation: &mut Locked) {
+    x86::prepare();
     simulation.kernel.plan_stretch(current());
     let allowance = simulation.kernel.scheduler.threads[current()].stretch.allowance();
     ALLOWANCE.set(allowance.unwrap_or(0));
@@ -181,6 +198,7 @@ fn set_trap_flag(context: &mut ucontext_t, is_set: bool) {
 /// harness calls this before it touches its own state.
 #[inline]
 pub fn end_stepping() {
+    breakpoints::be_quiet();
     MODE.set(Mode::Free);
 }
 
@@ -216,7 +234,11 @@ unsafe extern "C" fn on_step(_: c_int, info: *mut siginfo_t, context: *mut c_voi
 
 /// Counts one instruction, and preempts the thread if it has reached a stop. Returns whether the
 /// stepping goes on.
-fn step(inside: &InKernel, context: &ucontext_t) -> bool {
+fn step(inside: &InKernel, context: &mut ucontext_t) -> bool {
+    if !inside.lock().kernel.config.steps_each_round {
+        hasten_string(context);
+    }
+
     let registers = &context.uc_mcontext.gregs;
     let address = registers[REG_RIP as usize] as u64;
     let is_own = is_own_code(address);
@@ -236,7 +258,7 @@ fn step(inside: &InKernel, context: &ucontext_t) -> bool {
     // SAFETY: the address is in the executable's code, which is readable, and `Opcode::of` stays
     // within the instruction there.
     let opcode = is_own.then(|| Opcode::of(|offset| unsafe { *code.add(offset) }));
-    let Some(opcode @ (Opcode::Plain | Opcode::Atomic)) = opcode else {
+    let Some(opcode @ (Opcode::Plain | Opcode::Repeated | Opcode::Atomic)) = opcode else {
         stretch.end_within(0);
         MODE.set(Mode::Free);
         return false;
@@ -244,7 +266,7 @@ fn step(inside: &InKernel, context: &ucontext_t) -> bool {
 
     stretch.steps += 1;
     ALLOWANCE.set(ALLOWANCE.get() - 1);
-    if opcode == Opcode::Plain && ALLOWANCE.get() > 0 {
+    if opcode != Opcode::Atomic && ALLOWANCE.get() > 0 {
         return true;
     }
 
@@ -253,13 +275,33 @@ fn step(inside: &InKernel, context: &ucontext_t) -> bool {
     if let Some(stop) = stretch.take_stop(opcode == Opcode::Atomic)
         && kernel.preempt_at(current(), Instruction { address, ..stop }, stack_pointer)
     {
-        stacks::remember(kernel, logged);
-        stacks::remember_stop(kernel);
-        simulation = spins::switch(simulation);
+        simulation = give_way(simulation, logged);
     }
 
     continue_stretch(&mut simulation);
     MODE.get() == Mode::Stepped
+}
+
+/// Leaves only one round of the next instruction, if that is a repeated one.
+fn hasten_string(context: &mut ucontext_t) {
+    let words = &mut context.uc_mcontext.gregs;
+    let code = std::ptr::with_exposed_provenance::<u8>(words[REG_RIP as usize] as usize);
+    // SAFETY: the processor is about to fetch the same bytes. If it cannot, then the thread has
+    // jumped astray, and this read raises the signal that the fetch would.
+    if Opcode::of(|offset| unsafe { code.add(offset).read_volatile() }) == Opcode::Repeated {
+        let mut registers = std::array::from_fn(|index| words[index] as u64);
+        x86::hasten_string(&CheckedMemory, &mut registers);
+        words.iter_mut().zip(registers).for_each(|(word, register)| *word = register as i64);
+    }
+}
+
+/// Lets others run, once this thread has been preempted between two instructions. `logged` is the
+/// length of the log before that.
+fn give_way(simulation: Locked, logged: usize) -> Locked {
+    stacks::remember(&simulation.kernel, logged);
+    stacks::remember_stop(&simulation.kernel);
+    super::threads::tribunal_preempts();
+    spins::switch(simulation)
 }
 
 #[cfg(test)]

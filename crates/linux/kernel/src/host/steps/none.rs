@@ -10,6 +10,8 @@ pub(super) fn check_for_spinning() {}
 
 pub(super) fn prepare() {}
 
+pub(super) fn disarm() {}
+
 pub(super) fn plan(_: &mut Locked, _is_counted: bool) {}
 
 pub(super) fn resume() {}
@@ -23,5 +25,5 @@ pub fn end_stepping() {}
 
 /// Says why closures cannot be preempted between instructions in this process, if they cannot.
 pub fn stepping_gap() -> Option<&'static str> {
-    Some("single-stepping needs x86-64")
+    Some("preempting there needs x86-64")
 }

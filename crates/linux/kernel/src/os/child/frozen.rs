@@ -212,16 +212,20 @@ impl Thread {
     }
 
     fn thread_pointer(&self) -> io::Result<usize> {
-        const SYS_ARCH_PRCTL: i64 = 158;
-        const GET_FS: usize = 0x1003;
-        const GET_GS: usize = 0x1004;
-        let word = self.slot().words[6].as_ptr() as usize - self.family.shared + SHARED;
-        let read = |register| {
-            ordered(self.call(SYS_ARCH_PRCTL, [register, word, 0, 0, 0, 0])).map(|_| self.word(6))
-        };
-        match read(GET_GS)? {
-            0 => Ok(read(GET_FS)? as usize),
+        match ordered(self.segment_base(GET_GS))? {
+            0 => ordered(self.segment_base(GET_FS)),
             _ => Err(io::Error::other("it uses the GS register")),
         }
     }
+
+    /// Returns the base of `fs` or `gs`, given the request of `arch_prctl` for that.
+    pub(super) fn segment_base(&self, request: usize) -> SysResult {
+        /// The `libc` crate has this number only when it is compiled for x86-64.
+        const SYS_ARCH_PRCTL: i64 = 158;
+        let word = self.slot().words[6].as_ptr() as usize - self.family.shared + SHARED;
+        self.call(SYS_ARCH_PRCTL, [request, word, 0, 0, 0, 0]).map(|_| self.word(6) as usize)
+    }
 }
+
+pub(super) const GET_FS: usize = 0x1003;
+const GET_GS: usize = 0x1004;

@@ -18,6 +18,7 @@ pub use stretch::Instruction;
 pub(crate) use stretch::Stretch;
 
 use super::files::MemoryFile;
+use super::memory::{ProcessMemory, RealMemory};
 use super::{is_out_of_time, raw};
 use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::memory::{Addr, Mapping};
@@ -259,15 +260,29 @@ impl Thread {
             Outcome::Trapped => (false, None),
             Outcome::Free => (self.run(context)?, None),
         };
-        Ok(Trap {
-            spins,
-            stop,
+        Ok(Trap { spins, stop, ..self.last_trap() })
+    }
+
+    /// Executes one instruction. Returns its trap, if it has one.
+    pub(crate) fn step_once(&self, context: &mut Context) -> SysResult<Option<Trap>> {
+        Ok((!self.step(context, &mut Watch::default())?).then(|| self.last_trap()))
+    }
+
+    fn last_trap(&self) -> Trap {
+        Trap {
+            spins: false,
+            stop: None,
             signal: self.word(0) as i32,
             code: self.word(1) as i32,
             address: Addr(self.word(2) as usize),
             architecture: (self.word(3) >> 32) as u32,
-            clock_reads: [shared.reads[0].load(Relaxed), shared.reads[1].load(Relaxed)],
-        })
+            clock_reads: self.family.shared().reads.each_ref().map(|reads| reads.load(Relaxed)),
+        }
+    }
+
+    /// Returns the text of its real process's `/proc/self/maps`.
+    pub(crate) fn maps(&self) -> String {
+        std::fs::read_to_string(format!("/proc/{}/maps", self.id())).unwrap_or_default()
     }
 
     /// Returns the registers at the thread's last trap. For a new thread, only the last word, the
@@ -343,42 +358,15 @@ impl Thread {
     pub(crate) fn exit(&self) -> SysResult<()> {
         self.order(EXIT, &[]).map(drop)
     }
+}
 
-    /// Fills `into` from the process's memory.
-    pub(crate) fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
-        // SAFETY: the local range is `into`, which may be overwritten.
-        unsafe { self.copy(libc::SYS_process_vm_readv, into.as_mut_ptr(), address, into.len()) }
+impl RealMemory for Thread {
+    fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
+        ProcessMemory(self.id.load(Relaxed)).read(address, into)
     }
 
-    /// Copies bytes to the process's memory.
-    pub(crate) fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
-        // SAFETY: the local range is `bytes`, which this call only reads.
-        unsafe { self.copy(libc::SYS_process_vm_writev, bytes.as_ptr(), address, bytes.len()) }
-    }
-
-    /// Calls `process_vm_readv` or `process_vm_writev`, as `number` selects.
-    ///
-    /// # Safety
-    /// The `len` bytes at `local` must be valid for what the call does to them.
-    unsafe fn copy(
-        &self,
-        number: i64,
-        local: *const u8,
-        remote: Addr,
-        len: usize,
-    ) -> Result<(), Errno> {
-        if len == 0 {
-            return Ok(());
-        }
-        let (local, remote) = ([local.expose_provenance(), len], [remote.0, len]);
-        let (local, remote) = (local.as_ptr() as usize, remote.as_ptr() as usize);
-        // SAFETY: both vectors are alive, and the caller vouches for the local range. The real
-        // kernel checks the remote one.
-        match unsafe { raw::syscall(number, [self.id(), local, 1, remote, 1, 0]) } {
-            count if count == len as isize => Ok(()),
-            0.. => fail(libc::EFAULT),
-            errno => fail(-errno as i32),
-        }
+    fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
+        ProcessMemory(self.id.load(Relaxed)).write(address, bytes)
     }
 }
 

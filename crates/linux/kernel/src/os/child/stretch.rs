@@ -5,10 +5,11 @@
 //! nothing that the program can see.
 
 use super::protocol::Opcode;
-use super::spin::{RIP, Stopped, Watch};
+use super::spin::{Stopped, Watch};
 use super::{Context, Thread};
 use crate::errno::SysResult;
 use crate::os::symbols::Stack;
+use crate::os::x86::{self, RBP, RCX, RIP, RSP};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A place between two instructions of a thread, counted from its last system call.
@@ -31,6 +32,8 @@ pub(crate) struct Stretch {
     limit: u32,
     pub(crate) steps: u32,
     atomics: u32,
+    /// Whether each round of a repeated string instruction is a step, as it is in older cases.
+    pub(crate) counts_rounds: bool,
 }
 
 /// How stepping has ended.
@@ -43,8 +46,8 @@ pub(super) enum Outcome {
 }
 
 impl Stretch {
-    pub(crate) fn new(stops: Vec<Instruction>, limit: u32) -> Self {
-        Self { stops, limit, steps: 0, atomics: 0 }
+    pub(crate) fn new(stops: Vec<Instruction>, limit: u32, counts_rounds: bool) -> Self {
+        Self { stops, limit, steps: 0, atomics: 0, counts_rounds }
     }
 
     /// Lowers the limit, so that at most this many steps remain.
@@ -78,9 +81,17 @@ impl Thread {
     ) -> SysResult<Outcome> {
         let steps_left = &self.family.shared().steps_left;
         while let Some(allowance) = stretch.allowance() {
-            if self.opcode(context) == Opcode::Barrier {
-                stretch.end_within(0);
-                break;
+            match self.opcode(context) {
+                Opcode::Barrier => {
+                    stretch.end_within(0);
+                    break;
+                }
+                Opcode::Repeated if !stretch.counts_rounds => {
+                    if !self.finish_string(context)? {
+                        return Ok(Outcome::Trapped);
+                    }
+                }
+                _ => {}
             }
 
             steps_left.store(allowance, Relaxed);
@@ -100,20 +111,29 @@ impl Thread {
         Ok(Outcome::Free)
     }
 
+    /// Runs a repeated string instruction up to its last round, if it can tell which that is, and
+    /// otherwise to its end. Returns `false` if it traps.
+    fn finish_string(&self, context: &mut Context) -> SysResult<bool> {
+        let address = context[RIP];
+        x86::hasten_string(self, context.first_chunk_mut().expect("they come first"));
+        while context[RIP] == address && context[RCX] > 1 {
+            if !self.step(context, &mut Watch::default())? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     fn opcode(&self, context: &Context) -> Opcode {
-        let code: [u8; 16] = self.peek(context[RIP]);
+        let code: [u8; 16] = x86::peek(self, context[RIP]);
         Opcode::of(|offset| code[offset])
     }
 
     /// Copies what is needed to name the place at which the thread stands.
     pub(crate) fn capture(&self, context: &Context) -> Stack {
-        const RBP: usize = 10;
-        const RSP: usize = 15;
         let mut bytes = vec![0; 32 << 10];
-        self.read_available(context[RSP], &mut bytes);
-
-        let maps = std::fs::read_to_string(format!("/proc/{}/maps", self.id())).unwrap_or_default();
-        Stack { ip: context[RIP], sp: context[RSP], bp: context[RBP], bytes, maps }
+        x86::read_available(self, context[RSP], &mut bytes);
+        Stack { ip: context[RIP], sp: context[RSP], bp: context[RBP], bytes, maps: self.maps() }
     }
 }
 
@@ -124,9 +144,10 @@ fn atomic_instructions_are_recognized() {
     for code in [&[0xf0, 0x0f, 0xb1, 0x0f][..], &[0x66, 0xf0, 0x0f, 0xc1, 7], &[0x48, 0x87, 7]] {
         assert!(of(code) == Opcode::Atomic, "{code:x?}");
     }
-    // xchg rcx, rbx; mov al, 0xf0; rep movsb
-    for code in [&[0x48, 0x87, 0xd9][..], &[0xb0, 0xf0], &[0xf3, 0xa4]] {
+    // xchg rcx, rbx; mov al, 0xf0; movsb; movss xmm0, [rdi]
+    for code in [&[0x48, 0x87, 0xd9][..], &[0xb0, 0xf0], &[0xa4], &[0xf3, 0x0f, 0x10, 7]] {
         assert!(of(code) == Opcode::Plain, "{code:x?}");
     }
+    assert!(of(&[0xf3, 0xa4]) == Opcode::Repeated && of(&[0xf3, 0x48, 0xab]) == Opcode::Repeated);
     assert!(of(&[0x9c]) == Opcode::Barrier && of(&[0xf3, 0x90]) == Opcode::Barrier);
 }

@@ -4,6 +4,7 @@ mod constants;
 
 use crate::memory::{Addr, Memory, Timespec};
 use crate::net::options::Opt;
+use crate::scheduler::Target;
 use constants::{Names, lookup};
 use std::net::{IpAddr, SocketAddr};
 
@@ -104,6 +105,30 @@ fn signature(name: &str) -> &'static [Type] {
         "rt_sigaction" => &[SIGNAL, Hex, Hex],
         "rt_sigprocmask" | "setitimer" | "shmat" | "shmctl" => &[Int, Hex, Hex],
         _ => &[Hex; 6],
+    }
+}
+
+/// Returns the file or the socket on which one of the common calls acts.
+#[inline]
+#[expect(non_upper_case_globals, reason = "these are the names of the calls")]
+pub(super) fn target(number: i64, [first, second, ..]: [usize; 6]) -> Target {
+    use libc::*;
+    match number {
+        SYS_read | SYS_readv | SYS_pread64 | SYS_write | SYS_writev | SYS_pwrite64 | SYS_lseek
+        | SYS_fstat | SYS_close | SYS_ioctl | SYS_fcntl | SYS_flock | SYS_fsync | SYS_fdatasync
+        | SYS_ftruncate | SYS_getdents64 | SYS_recvfrom | SYS_recvmsg | SYS_sendto
+        | SYS_sendmsg | SYS_accept | SYS_accept4 | SYS_connect | SYS_bind | SYS_listen
+        | SYS_shutdown | SYS_getsockopt | SYS_setsockopt => Target::Descriptor(first as i32),
+        // The C library makes `fstat` with this call, and an empty path.
+        SYS_newfstatat | SYS_statx if first as i32 >= 0 => Target::Descriptor(first as i32),
+        SYS_openat | SYS_newfstatat | SYS_statx | SYS_unlinkat | SYS_renameat2 | SYS_mkdirat => {
+            Target::Path(Addr(second))
+        }
+        #[cfg(target_arch = "x86_64")]
+        SYS_open | SYS_stat | SYS_access | SYS_unlink | SYS_rename | SYS_mkdir => {
+            Target::Path(Addr(first))
+        }
+        _ => Target::None,
     }
 }
 

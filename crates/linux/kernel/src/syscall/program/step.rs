@@ -8,7 +8,7 @@ use crate::memory::Memory;
 use crate::os::child::Trap;
 use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip, Rsp};
 use crate::program::signals::{Effect, Info};
-use crate::program::{Pending, ProgramCall, State};
+use crate::program::{Departure, Pending, ProgramCall, State};
 use crate::progress::Progress;
 use crate::scheduler::Status;
 use crate::signal::bit;
@@ -63,6 +63,11 @@ impl Kernel {
         if self.programs.find(thread).is_none() {
             return Err(Stop::Exit);
         }
+        match self.leave_breakpoint(thread)? {
+            Departure::Free => self.update_breakpoints(thread),
+            Departure::Preempted => return Ok(false),
+            Departure::Faulted(trap) => return self.handle_fault(thread, &trap),
+        }
         while let Some(info) = self.take_due_signal(thread) {
             self.deliver_traced(thread, info)?;
         }
@@ -89,15 +94,13 @@ impl Kernel {
         }
         self.machines[self.scheduler.threads[thread].machine.0].stepped.steps += steps;
         if let Some(stop) = trap.stop {
-            let is_preempted = self.preempt_at(thread, stop, registers[Rsp]);
-            if is_preempted && self.config.backtraces {
-                let stack = self.programs.task(thread).real.capture(&registers.0);
-                self.scheduler.preempted_stacks.push((self.scheduler.preempted.len() - 1, stack));
-            }
-            return Ok(!is_preempted);
+            return Ok(!self.preempt_at(thread, stop, registers[Rsp]));
         }
         if trap.spins {
             return self.suspend_spinner(thread);
+        }
+        if self.reach_breakpoint(thread, &trap)? {
+            return Ok(true);
         }
         self.programs.task(thread).spins = 0;
         let process = self.programs.process(self.pid_of(thread));

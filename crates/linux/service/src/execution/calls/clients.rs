@@ -245,6 +245,7 @@ impl SharedRun {
             control::rekey_links(*client, call.id.into());
         }
         state.arm(Some(Origin::Call(call.id)), None);
+        state.set_breakpoints(call.id);
         let text = (workload.show)(&call.op).unwrap_or_default();
         state.collector.begin(&text);
         let node = state.client(call.client);

@@ -15,4 +15,5 @@ mod drives;
 pub(super) mod exposure;
 pub(super) mod preemptions;
 pub(super) mod probes;
-pub(super) mod service_faults;
+pub(super) mod schedules;
+mod service_faults;

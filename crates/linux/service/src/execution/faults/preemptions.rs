@@ -1,13 +1,15 @@
 //! Passes a case's preemptions to the kernel, and describes those that have happened.
 
+use crate::evidence::Fact;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
-use crate::scenario::config::{Choices, Instruction, Preemption, Stops};
+use crate::scenario::config::{Breakpoints, Choices, Preemption, Surroundings};
 use crate::scenario::event::EventData;
+use crate::scenario::races::{self, Survey};
 use crate::scenario::solo_cases::USUAL_PREEMPTION;
-use kernel::{Load, Schedule, control};
+use kernel::control::{self, Preempted};
+use kernel::{Load, Schedule};
 use node::NodeId;
-use std::time::Duration;
 use world::EventKind;
 
 /// A slow machine is held up at one in this many system calls.
@@ -32,6 +34,46 @@ impl State {
         }
     }
 
+    /// Sets the breakpoints that wait for a call, which has just begun.
+    pub(in crate::execution) fn set_breakpoints(&mut self, call: u32) {
+        let mut nodes = self.case.iter().flat_map(|case| &case.nodes);
+        let waits = |own: Breakpoints| own.since_call == Some(call);
+        if let Some(node) = nodes.position(|node| node.choices.breakpoints.is_some_and(waits)) {
+            self.faults.has_set_breakpoints = true;
+            self.set_schedule(NodeId(node as u16));
+        }
+    }
+
+    /// Records what the breakpoints have seen, and returns the places for further preemptions.
+    pub(in crate::execution) fn survey(&mut self) -> Survey {
+        let nodes = self.case.iter().flat_map(|case| &case.nodes).zip(&self.machines);
+        let mut surveys = nodes.filter_map(|(node, machine)| {
+            Some(control::survey(machine.id, node.choices.breakpoints?.budget))
+        });
+        let Some(seen) = surveys.next() else { return Survey::default() };
+
+        let is_planned = self.case.iter().any(|case| races::run_seed(case.seed).is_some());
+        let facts = [
+            (seen.hits > 0).then_some(Fact::Breakpoints { places: seen.paths }),
+            is_planned.then_some(Fact::Planned),
+            seen.is_cut_short.then_some(Fact::BreakpointsRanOut),
+            seen.has_opaque_code.then_some(Fact::OpaqueCode),
+        ];
+        facts.into_iter().flatten().for_each(|fact| self.collector.add(fact));
+
+        let preemption = |kernel::Meeting { thread, place, after }| Preemption {
+            incarnation: 1,
+            thread,
+            after,
+            atomic: Some(place.into()),
+            ..Preemption::default()
+        };
+        Survey {
+            meetings: seen.meetings.into_iter().map(preemption).collect(),
+            is_partial: seen.is_cut_short || seen.skips_rounds,
+        }
+    }
+
     /// Ends a node's preemptions, and returns whether it had any left. They can
     /// make a server with many threads take a hundred times as long to start.
     pub(in crate::execution) fn stop_preemptions(&self, node: NodeId) -> bool {
@@ -44,22 +86,15 @@ impl State {
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
         let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-        for (number, (index, (_, preemption))) in
-            self.trace.preempted.iter().zip(&self.trace.preemptions).enumerate()
-        {
-            let kernel::Preemption { incarnation, thread, call, after, instruction, delay } =
-                *preemption;
-            let instruction = instruction.map(|kernel::Instruction { steps, atomic, address }| {
-                Instruction { steps, atomic, address }
-            });
-            let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
+        for (index, preempted) in self.trace.preempted.iter().zip(&self.trace.preemptions) {
+            let Preempted { preemption, call, target, code, .. } = preempted;
             let event = &mut events[*index];
             let client = event.node.0.checked_sub(case.nodes.len() as u16);
-            let full =
-                Preemption { client, incarnation, thread, call, after, instruction, delay_us };
-            let code = self.trace.preempted_places.get(&number).map(String::as_str);
-            event.text = full.describe(self.trace.preempted_calls[number].as_deref(), code);
-            let is_long = self.settings().solo && delay > USUAL_PREEMPTION;
+            let full = Preemption { client, ..preemption.into() };
+
+            let [call, target, code] = [call, target, code].map(Option::as_deref);
+            event.text = full.describe(Surroundings { call, target, code });
+            let is_long = self.settings().solo && preemption.delay > USUAL_PREEMPTION;
             event.data = Some(EventData::Preempt(full));
             event.what = if listed || is_long { EventKind::Fault } else { EventKind::Mark };
         }
@@ -69,16 +104,6 @@ impl State {
         // Preemptions are often all that goes wrong in a solo test, so `why` must remove them too.
         let are_cancelled = self.settings().solo && self.faults.has_branched;
         let own = choices.preempt.iter().filter(|own| own.client == client && !are_cancelled);
-        let convert = |preemption: &Preemption| kernel::Preemption {
-            incarnation: preemption.incarnation.saturating_sub(1),
-            thread: preemption.thread,
-            call: preemption.call,
-            after: preemption.after,
-            instruction: preemption.instruction.map(|Instruction { steps, atomic, address }| {
-                kernel::Instruction { steps, atomic, address }
-            }),
-            delay: Duration::from_micros(preemption.delay_us),
-        };
         let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
         let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };
 
@@ -91,30 +116,26 @@ impl State {
         let load = spikes.or(steady).filter(|_| !self.faults.are_over());
 
         let stepping = choices.stepping.filter(|_| client.is_none() && !self.faults.are_over());
-        let stepping = stepping.map(|stepping| kernel::Stepping {
-            seed: stepping.seed,
-            budget: stepping.budget,
-            only_workers: stepping.only_workers,
-            spares_first: stepping.spares_first,
-            stretch_one_in: stepping.stretch_one_in,
-            stops: match stepping.stops {
-                Stops::InStep(detours) => kernel::Stops::InStep(detours),
-                Stops::Atomics(one_in) => kernel::Stops::Atomics(one_in),
-                Stops::Once(last) => kernel::Stops::Once(last),
-                Stops::Anywhere(one_in) => kernel::Stops::Anywhere(one_in),
-                Stops::Only(number) => kernel::Stops::Only(number),
-            },
-            delay: Duration::from_micros(stepping.delay_us.into()),
+
+        // Those of a listed preemption must outlast the heal, as that does.
+        let is_due =
+            |own: &Breakpoints| own.since_call.is_none() || self.faults.has_set_breakpoints;
+        let breakpoints = choices.breakpoints.filter(|own| client.is_none() && is_due(own));
+        let is_random = !self.faults.are_over();
+        let breakpoints = breakpoints.map(|own| kernel::Breakpoints {
+            budget: own.budget,
+            spares_first: own.spares_first,
+            picker: own.picker.filter(|_| is_random).map(Into::into),
         });
 
-        let is_busy = choices.busy && client.is_none() && !self.faults.are_over();
         Schedule {
             one_in,
             is_slow,
-            is_busy,
+            is_busy: choices.busy && client.is_none() && !self.faults.are_over(),
             load,
-            stepping,
-            preemptions: own.map(convert).collect(),
+            stepping: stepping.map(Into::into),
+            breakpoints,
+            preemptions: own.map(Into::into).collect(),
         }
     }
 }

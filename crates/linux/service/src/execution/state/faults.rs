@@ -26,6 +26,8 @@ pub(in crate::execution) struct Adversary {
     pub(in crate::execution) branch: Option<(u64, u64)>,
     /// Whether that time has come.
     pub(in crate::execution) has_branched: bool,
+    /// Whether the call has begun for which a machine's breakpoints wait.
+    pub(in crate::execution) has_set_breakpoints: bool,
 }
 
 impl Adversary {
@@ -50,6 +52,7 @@ impl Adversary {
             recovered_at: 0,
             branch: None,
             has_branched: false,
+            has_set_breakpoints: false,
         }
     }
 

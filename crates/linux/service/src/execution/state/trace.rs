@@ -65,11 +65,9 @@ pub(in crate::execution) struct Trace {
     /// The index of each preemption's event.
     pub(in crate::execution) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
-    pub(in crate::execution) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
-    /// The name of the system call of each.
-    pub(in crate::execution) preempted_calls: Vec<Option<String>>,
-    /// The code at those that are between two instructions, by their indices.
-    pub(in crate::execution) preempted_places: BTreeMap<usize, String>,
+    pub(in crate::execution) preemptions: Vec<kernel::control::Preempted>,
+    /// What its breakpoints have seen, likewise.
+    pub(in crate::execution) survey: crate::scenario::races::Survey,
     /// The ends of connections, once the run has ended.
     pub(in crate::execution) closings: Vec<kernel::Closing>,
     /// What was sent on each stream, once the run has ended.

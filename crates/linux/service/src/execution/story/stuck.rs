@@ -15,11 +15,13 @@ use world::parts::nanos;
 /// The most groups of tasks to show for one machine.
 const MAX_GROUPS: usize = 12;
 
-/// Returns whether the drops of a whole run can be watched. That would disturb a thread that is
-/// stepped for a preemption.
+/// Returns whether the drops of a whole run can be watched. That would disturb the steps and
+/// the breakpoints of preemptions.
 pub(in crate::execution) fn may_watch_drops(Job { case, options, .. }: &Job) -> bool {
     let is_stepped = |Config { choices, .. }: &Config| {
-        choices.stepping.is_some() || choices.preempt.iter().any(|own| own.instruction.is_some())
+        choices.stepping.is_some()
+            || choices.breakpoints.is_some()
+            || choices.preempt.iter().any(|own| own.instruction.is_some())
     };
     !options.client_kind.is_system() && !case.nodes.iter().any(is_stepped)
 }

@@ -1,7 +1,7 @@
 //! Tells whether the faults of a saved case still strike where they did.
 
 use super::{Anchor, Timeline};
-use crate::scenario::config::Instruction;
+use crate::scenario::config::{Instruction, Preemption, Rule, Settings};
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, anchors};
 use explorer::engine::Traced;
@@ -70,7 +70,14 @@ pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String,
         }
     }
     let is_listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-    for (at, node, preemption) in run.preemptions.iter().filter(|_| is_listed) {
+    // Other schedules are searched instead. But those of a system cannot replace all of its own.
+    let settings = Settings::of(&case.nodes);
+    let is_searched = |preemption: &Preemption| {
+        settings.follows(Rule::AnchoredPreemptions)
+            && (settings.solo || preemption.is_between_calls())
+    };
+    let witnessed = run.preemptions.iter().filter(|(.., own)| is_listed && !is_searched(own));
+    for (at, node, preemption) in witnessed {
         let name = format!(
             "the preemption of thread {} at its call {}",
             preemption.thread, preemption.call

@@ -17,7 +17,7 @@ mod run_times;
 
 pub(super) use derive::{Fit, anchored, anchored_breaks, holds, isolated, paced};
 pub(crate) use drift::{lost_anchors, witnesses};
-pub(super) use neighbors::neighbors;
+pub(super) use neighbors::{MAX_WITHOUT_PREEMPTIONS, neighbors};
 pub(super) use run_times::Timeline;
 pub use run_times::{Effect, Insight, Invocation, SideFile, Transmission};
 

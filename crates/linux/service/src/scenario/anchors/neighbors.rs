@@ -3,11 +3,9 @@
 
 use super::derive::hold;
 use super::{Anchor, Effect, Timeline};
-use crate::scenario::config::Stepping;
 use crate::scenario::faults::{self, Effect as FaultEffect, ServiceFault};
 use crate::scenario::starts::is_wrong_clock;
-use crate::scenario::{Config, Service, ServiceCase, anchors, timing};
-use node::Rng;
+use crate::scenario::{Config, Service, ServiceCase, anchors, races, timing};
 use std::time::Duration;
 use world::parts::{Phase, nanos};
 use world::{Edge, Origin, Place};
@@ -18,6 +16,9 @@ type Neighbor = (String, ServiceCase);
 /// The changes to a count, and to a time in milliseconds.
 const COUNTS: [i32; 6] = [1, -1, 2, -2, 3, 4];
 const MILLISECONDS: [i32; 12] = [4, -4, 1, -1, 8, -8, 16, -16, 32, -32, 64, -64];
+
+/// A fault has far fewer likely places than a preemption.
+pub(in crate::scenario) const MAX_WITHOUT_PREEMPTIONS: usize = 16;
 
 /// The most other events to which one fault or preemption is moved.
 const MAX_EVENTS: usize = 8;
@@ -41,10 +42,11 @@ pub(in crate::scenario) fn neighbors(
     lists.extend([
         service_faults(case),
         preemptions(case, run, service),
-        other_instructions(case, service),
         losses(case),
         spread(case),
     ]);
+    lists.extend(races::neighbors(case, service));
+
     let mut all: Vec<Neighbor> = Vec::new();
     for rank in 0..lists.iter().map(Vec::len).max().unwrap_or(0) {
         for neighbor in lists.iter().filter_map(|list| list.get(rank)) {
@@ -52,6 +54,9 @@ pub(in crate::scenario) fn neighbors(
                 all.push(neighbor.clone());
             }
         }
+    }
+    if !races::has_preemptions(case) {
+        all.truncate(MAX_WITHOUT_PREEMPTIONS);
     }
     all
 }
@@ -221,32 +226,6 @@ fn preemptions(case: &ServiceCase, run: &Timeline, service: &Service) -> Vec<Nei
         Some((text, anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))))
     };
     holds.into_iter().take(2 * MAX_EVENTS).filter_map(with).collect()
-}
-
-/// Moves a case's preemptions between instructions: to the atomic instructions nearby, and then to
-/// random ones.
-fn other_instructions(case: &ServiceCase, service: &Service) -> Vec<Neighbor> {
-    const RANDOM_CASES: u64 = 10;
-    let is_stepped =
-        |node: &Config| node.choices.preempt.iter().any(|own| own.instruction.is_some());
-    let Some(node) = case.nodes.iter().position(is_stepped) else { return Vec::new() };
-
-    let nearby = COUNTS.into_iter().map(|count| {
-        let mut case = case.clone();
-        let preemptions = case.nodes[node].choices.preempt.iter_mut();
-        for number in preemptions.filter_map(|own| own.instruction.as_mut()?.atomic.as_mut()) {
-            *number = number.saturating_add_signed(count).max(1);
-        }
-        (format!("the preemption moves by {count:+} atomic instructions"), case)
-    });
-    let random = (0..RANDOM_CASES).map(|seed| {
-        let mut case = case.clone();
-        let choices = &mut case.nodes[node].choices;
-        choices.preempt.retain(|own| own.instruction.is_none());
-        choices.stepping = Some(Stepping::draw(&mut Rng::new(seed), service));
-        ("threads are preempted before other instructions".to_owned(), case)
-    });
-    nearby.chain(random).collect()
 }
 
 /// Changes which writes a power loss discards.

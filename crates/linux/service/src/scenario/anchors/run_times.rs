@@ -3,6 +3,7 @@
 use super::Event;
 use crate::scenario::config::{LostWrite, Preemption};
 use crate::scenario::event::{EventData, RunData};
+use crate::scenario::races::Survey;
 use crate::scenario::{ServiceCase, names, role};
 use explorer::engine::Traced;
 use node::NodeId;
@@ -92,6 +93,8 @@ pub struct Insight {
     pub names: BTreeMap<u64, String>,
     /// When each decoded message that commits a write was sent.
     pub commits: Vec<u64>,
+    /// What its breakpoints have seen.
+    pub(crate) survey: Survey,
 }
 
 /// The times of a run. Calls and faults are known by their ids.
@@ -119,7 +122,7 @@ impl Timeline {
         for (event, data) in EventData::of(run) {
             match (event.what, event.origin, data) {
                 (_, _, Some(EventData::Preempt(preemption))) => {
-                    timeline.preemptions.push((event.at, event.node, *preemption));
+                    timeline.preemptions.push((event.at, event.node, preemption.clone()));
                 }
                 (_, _, Some(EventData::LostWrite(write))) => timeline.lost.push(write.clone()),
                 (EventKind::Invoke, Some(Origin::Call(id)), _) => {

@@ -71,11 +71,16 @@ pub(crate) enum Rule {
     DeferredTexts,
     /// A Rust test's servers must answer again, and close the connections that clients have left.
     FinalChecks,
+    /// A repeated string instruction is one step. Before, each of its rounds was.
+    WholeStrings,
+    /// A preemption that an edit has moved is searched for, and is no drift.
+    AnchoredPreemptions,
 }
 
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
+            Self::WholeStrings | Self::AnchoredPreemptions => 7,
             Self::FinalChecks => 6,
             Self::SamplesEveryServer | Self::DeferredTexts => 5,
             Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,
@@ -125,7 +130,7 @@ impl Settings {
     /// the short sleeps of programs had no timer slack, and `io_setup` failed with `ENOSYS`. Before
     /// 4, each client of `[requests]` had its own address, a request was repeated before the late
     /// reading, and no read was an effect. Later changes are each a [`Rule`].
-    pub(crate) const REVISION: u32 = 6;
+    pub(crate) const REVISION: u32 = 7;
 
     /// Returns whether the case was drawn under a rule.
     pub(crate) fn follows(self, rule: Rule) -> bool {

@@ -3,7 +3,7 @@
 
 use super::Shrinker;
 use crate::scenario::ServiceCase;
-use crate::scenario::config::{Choices, Config, Firing, LostWrite, Preemption};
+use crate::scenario::config::{Breakpoints, Choices, Config, Firing, LostWrite, Preemption};
 use crate::scenario::event::EventData;
 use explorer::shrink::remove_chunks;
 
@@ -28,7 +28,10 @@ impl Choice for Preemption {
     }
 
     fn set(choices: &mut Choices, list: Vec<Self>) {
+        let breakpoints =
+            choices.breakpoints.filter(|_| list.iter().any(|own| own.atomic.is_some()));
         choices.stop_preempting();
+        choices.breakpoints = breakpoints.map(|own| Breakpoints { picker: None, ..own });
         choices.preempt = list;
     }
 
@@ -92,23 +95,7 @@ impl Shrinker<'_> {
     pub(super) fn list_choices(&mut self) {
         self.minimize_losses();
         self.minimize::<Firing>();
-        self.stop_once();
         self.minimize::<Preemption>();
-    }
-
-    /// Tries one preemption between instructions in place of many. Removing them one by one would
-    /// not get there, because each keeps two threads in step, and shifts the numbers of later ones.
-    fn stop_once(&mut self) {
-        const MAX_PLACES: u32 = 48;
-        let mut nodes = self.best.nodes.iter().enumerate();
-        let stepped = nodes.find_map(|(index, node)| Some((index, node.choices.stepping?)));
-        let Some((index, stepping)) = stepped else { return };
-
-        (1..=MAX_PLACES).any(|number| {
-            let mut nodes = self.best.nodes.clone();
-            nodes[index].choices.stepping = Some(stepping.only(number));
-            self.offer_nodes(nodes)
-        });
     }
 
     /// Replaces all choices of one kind with `list`, and keeps the change if the case still fails.

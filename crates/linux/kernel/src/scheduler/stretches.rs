@@ -5,13 +5,12 @@
 //! system call or is found to spin, unless it counts its iterations.
 
 use crate::id::ThreadId;
-use crate::machine::Preemption;
+use crate::machine::Point;
 use crate::os::child::{Instruction, Stretch};
-use crate::scheduler::Status;
 use crate::state::Kernel;
 use crate::stepping::{LONGEST_STRETCH, Site, Stepping};
 use node::{Rng, mix};
-use world::parts::nanos;
+use std::time::Duration;
 
 /// How far a listed stop is looked for. The code may have grown since its case was saved.
 const LONGEST_LISTED: u32 = 4 * LONGEST_STRETCH;
@@ -28,13 +27,12 @@ impl Kernel {
         let steps_left = stepping.map(|stepping| stepping.steps_left(&machine.stepped));
 
         if scheduled.stretch_call.replace(call) != Some(call) {
-            self.scheduler.threads[thread].stretch = match stepping {
-                Some(stepping) => Stretch::new(self.draw_stops(thread, stepping), LONGEST_STRETCH),
-                None => {
-                    let stops = self.listed_stops(thread).filter_map(|listed| listed.instruction);
-                    Stretch::new(stops.collect(), LONGEST_LISTED)
-                }
+            let (stops, limit) = match stepping {
+                Some(stepping) => (self.draw_stops(thread, stepping), LONGEST_STRETCH),
+                None => (self.listed_stops(thread).map(|(stop, _)| stop).collect(), LONGEST_LISTED),
             };
+            self.scheduler.threads[thread].stretch =
+                Stretch::new(stops, limit, self.config.steps_each_round);
         }
 
         // Other threads may have used up the budget while this one was stopped.
@@ -69,30 +67,26 @@ impl Kernel {
         let is_stop = |listed: Instruction| {
             listed.atomic == stop.atomic && (stop.atomic.is_some() || listed.steps == stop.steps)
         };
-        let listed = self.listed_stops(thread).find(|own| own.instruction.is_some_and(is_stop));
+        let listed = self.listed_stops(thread).find(|(own, _)| is_stop(*own));
 
         // The schedule may have ended since the stretch began.
         let delay = machine.schedule.stepping.map(|stepping| stepping.delay);
-        let Some(delay) = delay.or(listed.map(|listed| listed.delay)) else { return false };
-        let preemption = Preemption {
-            incarnation: machine.incarnation,
-            thread: scheduled.ordinal,
-            call: scheduled.calls,
-            after: true,
-            instruction: Some(stop),
-            delay,
-        };
+        let Some(delay) = delay.or(listed.map(|(_, delay)| delay)) else { return false };
         self.machines[scheduled.machine.0].stepped.stops += 1;
-        self.suspend(thread, Some(preemption), false)
+
+        let point = Point::Instruction(self.last_call_number(thread), stop);
+        self.suspend(thread, self.preemption(thread, point, true, delay));
+        true
     }
 
-    /// Iterates over the listed preemptions that follow a thread's last call.
-    fn listed_stops(&self, thread: ThreadId) -> impl Iterator<Item = &Preemption> {
-        let scheduled = &self.scheduler.threads[thread];
-        let machine = &self.machines[scheduled.machine.0];
-        let address = (machine.incarnation, scheduled.ordinal, scheduled.calls);
-        let listed = machine.schedule.preemptions.iter();
-        listed.filter(move |own| (own.incarnation, own.thread, own.call) == address)
+    /// Iterates over the listed stops that follow a thread's last call, with their delays.
+    fn listed_stops(&self, thread: ThreadId) -> impl Iterator<Item = (Instruction, Duration)> {
+        self.listed_preemptions(thread).filter_map(move |listed| match listed.point {
+            Point::Instruction(call, stop) if self.is_at_call(thread, call) => {
+                Some((stop, listed.delay))
+            }
+            _ => None,
+        })
     }
 
     fn draw_stops(&self, thread: ThreadId, stepping: Stepping) -> Vec<Instruction> {
@@ -102,24 +96,10 @@ impl Kernel {
         let mut rng = Rng::at(key, [scheduled.ordinal.into(), scheduled.calls.into()]);
 
         let is_stepped = stepping.steps_left(&machine.stepped) > 0
-            && !(stepping.only_workers && scheduled.is_parent)
+            && !(stepping.only_workers && scheduled.children > 0)
             && !(stepping.spares_first && scheduled.ordinal == 0)
             && rng.below(stepping.stretch_one_in.max(1).into()) == 0
-            && self.has_rival(thread, stepping);
+            && self.has_rival(thread, stepping.spares_first, stepping.delay);
         if is_stepped { stepping.stops.draw(&mut rng) } else { Vec::new() }
-    }
-
-    /// Returns whether another thread of the same process can run during a stop.
-    fn has_rival(&self, thread: ThreadId, stepping: Stepping) -> bool {
-        let time = self.now.saturating_add(nanos(stepping.delay));
-        let pid = self.pid_of(thread);
-        self.threads_on(self.scheduler.threads[thread].machine).any(|other| {
-            let rival = &self.scheduler.threads[other];
-            let is_due = rival.timer.is_some_and(|timer| timer.at <= time);
-            other != thread
-                && !(stepping.spares_first && rival.ordinal == 0)
-                && self.pid_of(other) == pid
-                && (rival.status == Status::Runnable || is_due)
-        })
     }
 }

@@ -1,0 +1,116 @@
+//! Finds the places in a run at which one more preemption would give another order.
+//!
+//! A preemption matters only if another thread can run, and later uses the same atomic or lock. Two
+//! loads commute, so one of the two must write. This is the idea of dynamic partial-order reduction
+//! (Flanagan and Godefroid, POPL 2005).
+
+use super::{Arrival, Place, Watched};
+use crate::os::code::Access;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Later rounds of a loop are left to random cases. A thread that spins would have no end of them.
+const MAX_ROUNDS: u32 = 2;
+
+/// A thread's way through a site.
+pub(super) struct Visit {
+    pub(super) arrival: Arrival,
+    pub(super) thread: u32,
+    pub(super) process: i32,
+    /// Whether another thread could have run instead.
+    pub(super) has_rival: bool,
+}
+
+/// A place at which a preemption would let another thread get there first.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Meeting {
+    /// The thread to preempt.
+    pub thread: u32,
+    /// Its access.
+    pub place: Place,
+    /// Whether to preempt it after that, when it goes on to use what the access guards.
+    pub after: bool,
+}
+
+/// What a machine's breakpoints have seen in a run.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Survey {
+    /// The number of times that threads have passed a site.
+    pub hits: u32,
+    /// The number of different sites, each with its callers.
+    pub paths: u32,
+    /// Whether the budget has run out, so that later hits are missing.
+    pub is_cut_short: bool,
+    /// Whether the functions of an executable are unknown, so that it has no sites.
+    pub has_opaque_code: bool,
+    /// Those that follow the last preemption at a site, in order.
+    pub meetings: Vec<Meeting>,
+    /// Whether there are more, in later rounds of loops.
+    pub skips_rounds: bool,
+}
+
+impl Watched {
+    pub(crate) fn survey(&self, budget: u32) -> Survey {
+        let paths = BTreeSet::from_iter(self.visits.iter().map(|visit| visit.arrival.step.path));
+        let mut survey = Survey {
+            hits: self.visits.len() as u32,
+            paths: paths.len() as u32,
+            is_cut_short: self.spent >= budget,
+            has_opaque_code: self.has_opaque_code,
+            ..Survey::default()
+        };
+
+        // For each word: the threads that use it later, and whether they write.
+        let mut later = BTreeMap::<_, BTreeSet<(u32, bool)>>::new();
+        for Visit { arrival, thread, process, has_rival } in
+            self.visits[self.settled..].iter().rev()
+        {
+            let writes = arrival.place.access != Access::Load;
+            let users = later.entry((process, arrival.word)).or_default();
+            let conflicts = |&(other, also): &(u32, bool)| other != *thread && (writes || also);
+            let meets = *has_rival && users.iter().any(conflicts);
+            users.insert((*thread, writes));
+
+            if meets && arrival.step.round > MAX_ROUNDS {
+                survey.skips_rounds = true;
+            } else if meets {
+                let at = |after| Meeting { thread: *thread, place: arrival.place.clone(), after };
+                survey.meetings.extend(writes.then(|| at(true)));
+                survey.meetings.extend((arrival.stops == 0).then(|| at(false)));
+            }
+        }
+        survey.meetings.reverse();
+        survey
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Trail;
+    use super::*;
+    use crate::os::code::Hit;
+    use Access::{Load, Store};
+
+    /// Returns the meetings of some accesses, each with its thread and its word.
+    fn meetings(accesses: &[(u32, Access, u64)]) -> Vec<(u32, Access, bool)> {
+        let mut watched = Watched::default();
+        let mut trails = [Trail::default(), Trail::default()];
+        for (path, &(thread, access, word)) in (0..).zip(accesses) {
+            let trail = &mut trails[thread as usize];
+            watched.arrive(trail, Hit { function: "f".into(), access, path, word });
+            watched.pass(trail.arrival.take().expect("it has arrived"), thread, 1, true);
+        }
+
+        let meetings = watched.survey(100).meetings.into_iter();
+        meetings.map(|meeting| (meeting.thread, meeting.place.access, meeting.after)).collect()
+    }
+
+    #[test]
+    fn threads_meet_only_where_one_writes_what_both_use() {
+        assert_eq!(meetings(&[(0, Load, 8), (1, Load, 8)]), []);
+        assert_eq!(meetings(&[(0, Store, 8), (1, Store, 16), (0, Load, 8)]), []);
+        assert_eq!(
+            meetings(&[(0, Load, 8), (0, Store, 8), (1, Load, 8), (1, Store, 8)]),
+            [(0, Load, false), (0, Store, false), (0, Store, true)]
+        );
+    }
+}

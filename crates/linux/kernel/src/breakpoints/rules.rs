@@ -1,0 +1,165 @@
+//! Chooses at random where breakpoints preempt threads.
+//!
+//! - [`Picker::Pct`] is probabilistic concurrency testing (Burckhardt, Kothari, Musuvathi and
+//!   Nagarakatte, ASPLOS 2010). With `n` threads and `k` steps, a run finds a bug that needs `d`
+//!   orderings with a probability of at least `1 / (n * k^(d - 1))`.
+//! - [`Picker::Paths`] samples code instead of steps, as DataCollider does (Erickson, Musuvathi,
+//!   Burckhardt and Olynyk, OSDI 2010). A server's runtime makes most of its steps, but its own
+//!   race is in one path among a few hundred. The delay also lets another request arrive.
+
+use node::{Rng, mix};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A thread is held in only this many rounds of one path, so that a loop leaves stops for the rest.
+const HELD_ROUNDS: u32 = 6;
+
+/// A rule for the preemptions at breakpoints.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Picker {
+    /// Threads have random priorities, and only the highest that is ready passes a site. At
+    /// `depth - 1` random points, the running thread drops below all that have not dropped.
+    Pct {
+        /// Decides the priorities and the points.
+        seed: u32,
+        /// The number of orderings that it aims at.
+        depth: u32,
+        /// The points lie within this many hits.
+        steps: u32,
+    },
+    /// Each thread is held at some paths, which are sites with their callers.
+    Paths {
+        /// Decides the paths.
+        seed: u32,
+        /// One in this many is chosen.
+        one_in: u32,
+        /// How long a thread is held.
+        delay: Duration,
+    },
+}
+
+/// One hit, as a rule sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct Step {
+    /// Its position among the machine's hits, from 1.
+    pub(crate) number: u32,
+    pub(crate) path: u64,
+    /// Its position among its thread's hits with that path, from 1.
+    pub(crate) round: u32,
+}
+
+/// The priorities that have dropped, by their threads. A higher one runs first.
+#[derive(Default)]
+pub(crate) struct Priorities {
+    dropped: BTreeMap<u32, i64>,
+    yields: i64,
+}
+
+impl Picker {
+    /// Returns how long a thread is held before or after a step, if it is.
+    pub(crate) fn hold(self, step: Step, after: bool) -> Option<Duration> {
+        let Self::Paths { seed, one_in, delay } = self else { return None };
+        let mut rng = Rng::new(mix(seed.into(), step.path));
+        let is_chosen = rng.below(one_in.max(1).into()) == 0 && (rng.below(2) == 0) == after;
+        (is_chosen && step.round <= HELD_ROUNDS).then_some(delay)
+    }
+
+    /// Returns the priority to which a thread drops before or after a step, if that is one of PCT's
+    /// points. The points are drawn independently, so their priorities are in no order of time.
+    pub(crate) fn drop_at(self, step: Step, after: bool) -> Option<i64> {
+        let Self::Pct { seed, depth, steps } = self else { return None };
+        let here = 2 * u64::from(step.number - 1) + u64::from(after);
+        let point =
+            |index: u32| Rng::at(seed.into(), [0, index.into()]).below(2 * u64::from(steps));
+        (1..depth).find(|index| steps > 0 && point(*index) == here).map(i64::from)
+    }
+}
+
+impl Priorities {
+    pub(crate) fn lower(&mut self, thread: u32, priority: i64) {
+        self.dropped.insert(thread, priority);
+    }
+
+    /// Drops a thread that has called `sched_yield` below all others. It probably waits for one.
+    pub(crate) fn yield_to_all(&mut self, thread: u32) {
+        self.yields += 1;
+        self.lower(thread, -self.yields);
+    }
+
+    /// Returns the ready thread to which `running` must give way under PCT, if there is one.
+    pub(crate) fn outranking(
+        &self,
+        picker: Picker,
+        running: u32,
+        ready: impl Iterator<Item = u32>,
+    ) -> Option<u32> {
+        let Picker::Pct { seed, depth, .. } = picker else { return None };
+        let rank = |thread: &u32| {
+            let first = || Rng::at(seed.into(), [1, (*thread).into()]).below(1 << 32) as i64;
+            let priority = self.dropped.get(thread).copied();
+            // No two threads are equal, so they cannot pass the processor back and forth.
+            (priority.unwrap_or_else(|| i64::from(depth) + first()), *thread)
+        };
+        ready.max_by_key(rank).filter(|highest| rank(highest) > rank(&running))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the order in which threads with this many steps each make them.
+    fn schedule(picker: Picker, lengths: &[u32]) -> Vec<u32> {
+        let (mut left, mut order) = (lengths.to_vec(), Vec::new());
+        let mut priorities = Priorities::default();
+
+        loop {
+            let ready = || (0..left.len() as u32).filter(|thread| left[*thread as usize] > 0);
+            let Some(first) = ready().next() else { return order };
+            let running = priorities.outranking(picker, first, ready()).unwrap_or(first);
+            assert_eq!(priorities.outranking(picker, running, ready()), None);
+
+            order.push(running);
+            left[running as usize] -= 1;
+            let step = Step { number: order.len() as u32, path: 0, round: 1 };
+            let drops = [false, true].map(|after| picker.drop_at(step, after));
+            drops.into_iter().flatten().for_each(|priority| priorities.lower(running, priority));
+        }
+    }
+
+    #[test]
+    fn a_schedule_of_depth_d_has_fewer_than_d_preemptions() {
+        for (seed, depth) in (0..300).zip([1, 2, 3].into_iter().cycle()) {
+            let order = schedule(Picker::Pct { seed, depth, steps: 15 }, &[5, 5, 5]);
+            let is_preempted = |index: &usize| {
+                order[index + 1] != order[*index] && order[index + 1..].contains(&order[*index])
+            };
+            assert!((0..14).filter(is_preempted).count() < depth as usize, "{order:?}");
+        }
+    }
+
+    #[test]
+    fn a_bug_of_depth_three_is_found_as_often_as_the_paper_promises() {
+        const RUNS: u32 = 20_000;
+        let (threads, steps) = (2, 8);
+
+        let picker = |seed| Picker::Pct { seed, depth: 3, steps };
+        let runs = (0..RUNS).map(|seed| schedule(picker(seed), &[4, 4]));
+        let found = runs.filter(|order| order[..] == [0, 0, 1, 0, 0, 1, 1, 1]).count() as u32;
+        // The bound is tight for this bug, so leave a tenth to chance.
+        assert!(found >= RUNS / (threads * steps * steps) * 9 / 10, "{found}");
+    }
+
+    #[test]
+    fn a_path_is_held_on_one_side_and_in_its_first_rounds() {
+        let picker = Picker::Paths { seed: 7, one_in: 4, delay: Duration::from_millis(1) };
+        let sides = |path, round| {
+            let holds =
+                [false, true].map(|after| picker.hold(Step { number: 1, path, round }, after));
+            holds.into_iter().flatten().count()
+        };
+
+        assert!((0..1000).all(|path| sides(path, 1) <= 1 && sides(path, HELD_ROUNDS + 1) == 0));
+        assert!((200..300).contains(&(0..1000).map(|path| sides(path, 1)).sum::<usize>()));
+    }
+}

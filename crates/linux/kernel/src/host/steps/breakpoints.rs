@@ -1,0 +1,205 @@
+//! Preempts a closure's thread at the [breakpoints](super::stubs) in the executable's code.
+//!
+//! The rules of [stepping](super) hold here too: no thread stops in a library, or after the harness
+//! has taken a lock. The handler's own code can have breakpoints, and passes them like any thread
+//! that is not simulated.
+
+use super::{OWN_CODE, spins, stubs};
+use crate::host::threads::{InKernel, Locked, current};
+use crate::host::traps;
+use crate::id::Id;
+use crate::machine::Preemption;
+use crate::os::code::{Binary, Code, Mapped, Owner};
+use crate::os::memory::CheckedMemory;
+use crate::os::raw;
+use libc::{REG_RIP, c_int, c_void, siginfo_t, ucontext_t};
+use std::cell::Cell;
+use std::mem::ManuallyDrop;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+/// All machines share the code, so the hits of the others cost time too. This many end the case's
+/// breakpoints.
+const MAX_IDLE_HITS: u32 = 30_000;
+
+/// The executable's code, unless the host allows no breakpoints in it.
+static CODE: OnceLock<Option<Mutex<Code>>> = OnceLock::new();
+/// What handled `SIGILL` before.
+static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
+static IS_ARMED: AtomicBool = AtomicBool::new(false);
+static IDLE_HITS: AtomicU32 = AtomicU32::new(0);
+
+/// A preemption that is due after the instruction of a stub.
+struct Pending {
+    /// The address of the stub's breakpoint, and that of the instruction after the site.
+    trap: usize,
+    next: u64,
+    preemption: Preemption,
+}
+
+thread_local! {
+    // As in `threads`, none of these has a destructor.
+    static IS_HANDLING: Cell<bool> = const { Cell::new(false) };
+    /// Whether the harness may have taken a lock since the last system call.
+    static IS_QUIET: Cell<bool> = const { Cell::new(false) };
+    static PENDING: Cell<Option<ManuallyDrop<Pending>>> = const { Cell::new(None) };
+}
+
+/// Keeps this thread from stopping at breakpoints, until its next system call.
+#[inline]
+pub(super) fn be_quiet() {
+    IS_QUIET.set(true);
+}
+
+/// Sets or removes the breakpoints, as the schedules require. This thread has just made a call.
+#[inline]
+pub(super) fn update(simulation: &mut Locked) {
+    IS_QUIET.set(false);
+    let machine = simulation.machine();
+    if IS_ARMED.load(Relaxed) {
+        // The harness's own calls differ in a run from a snapshot.
+        charge(simulation, u32::from(machine != Id::TEST));
+    } else if simulation.kernel.machines[machine.0].schedule.breakpoints.is_some()
+        && simulation.kernel.wants_breakpoints(current())
+    {
+        arm(simulation);
+    }
+}
+
+fn arm(simulation: &mut Locked) {
+    let may_arm = traps::are_enabled() && OWN_CODE.get().is_some_and(Option::is_some);
+    if may_arm && CODE.get_or_init(load).is_some() {
+        IDLE_HITS.store(0, Relaxed);
+        IS_ARMED.store(true, Relaxed);
+        stubs::set_armed(true);
+    } else {
+        let machine = simulation.machine();
+        simulation.kernel.machines[machine.0].watched.has_opaque_code |= may_arm;
+    }
+}
+
+/// Removes the breakpoints. No simulated thread may be running, except the caller.
+pub(in crate::host) fn disarm() {
+    if IS_ARMED.swap(false, Relaxed) {
+        stubs::set_armed(false);
+    }
+}
+
+/// Takes from the budget of each machine, and removes the breakpoints if none has any left.
+fn charge(simulation: &mut Locked, cost: u32) {
+    let mut is_needed = false;
+    for machine in &mut simulation.kernel.machines {
+        if machine.live_breakpoints().is_some() {
+            machine.watched.spent = machine.watched.spent.saturating_add(cost);
+            is_needed |= machine.live_breakpoints().is_some();
+        }
+    }
+    if !is_needed {
+        disarm();
+    }
+}
+
+fn load() -> Option<Mutex<Code>> {
+    let binary = Binary::open(&std::fs::File::open("/proc/self/exe").ok()?, Owner::Harness)?;
+    let addresses = OWN_CODE.get()?.clone()?;
+    let part = Mapped::with_bias(Arc::new(binary), addresses.clone(), super::bias()?);
+
+    // SAFETY: only our breakpoints and the invalid instructions of the code under test raise the
+    // signal. `SA_NODEFER`, because the handler can hit breakpoints too.
+    PREVIOUS.get_or_init(|| unsafe { raw::install(libc::SIGILL, on_invalid, libc::SA_NODEFER) });
+    // SAFETY: `CODE` calls this once, and no breakpoint is set before that has returned.
+    unsafe { stubs::fill(addresses, part.sites()) }.then_some(())?;
+    Some(Mutex::new(Code::new(vec![part])))
+}
+
+/// Handles `SIGILL`. Until it has set `IS_HANDLING`, it must use no atomic.
+///
+/// # Safety
+/// Only the real kernel may call it.
+unsafe extern "C" fn on_invalid(_: c_int, _: *mut siginfo_t, context: *mut c_void) {
+    // SAFETY: the real kernel passes the context for the duration of the handler.
+    let context = unsafe { &mut *context.cast::<ucontext_t>() };
+    let address = context.uc_mcontext.gregs[REG_RIP as usize] as usize;
+    let stub = stubs::stub_for(address);
+
+    let inside = (!IS_HANDLING.get()).then(InKernel::enter).flatten();
+    let Some(inside) = inside else {
+        return match stub {
+            Some(stub) => jump(context, stub),
+            None => pass_on(),
+        };
+    };
+
+    IS_HANDLING.set(true);
+    let errno = raw::errno();
+    match (stub, PENDING.take().map(ManuallyDrop::into_inner)) {
+        (Some(stub), _) => {
+            let next = before_site(inside.lock(), context);
+            jump(context, next.unwrap_or(stub));
+        }
+        (None, Some(Pending { trap, next, preemption })) if trap == address => {
+            jump(context, next as usize);
+            let mut simulation = inside.lock();
+            let logged = simulation.kernel.log.len();
+            simulation.kernel.stop_at_site(current(), preemption);
+            drop(super::give_way(simulation, logged));
+        }
+        (None, _) => pass_on(),
+    }
+    raw::set_errno(errno);
+    drop(inside);
+    IS_HANDLING.set(false);
+}
+
+fn jump(context: &mut ucontext_t, address: usize) {
+    context.uc_mcontext.gregs[REG_RIP as usize] = address as i64;
+}
+
+/// Gives an invalid instruction of the code under test its usual effect, when it runs again.
+fn pass_on() {
+    let previous = PREVIOUS.get().map_or(std::ptr::null(), std::ptr::from_ref);
+    let _inside = InKernel::enter();
+    // SAFETY: this restores the action that the process had, or only queries without one.
+    unsafe { libc::sigaction(libc::SIGILL, previous, std::ptr::null_mut()) };
+}
+
+/// Preempts this thread before its site, if that is due. Returns the stub through which it must go
+/// on, unless that is the site's usual one.
+fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
+    // A check for spinning begins at a moment of real time, so it must never outlast a hit.
+    spins::forget();
+
+    let registers = std::array::from_fn(|index| context.uc_mcontext.gregs[index] as u64);
+    let thread = &simulation.kernel.scheduler.threads[current()];
+    let may_stop = !IS_QUIET.get()
+        && !thread.shielded
+        && simulation.kernel.machines[thread.machine.0].live_breakpoints().is_some();
+
+    let mut code = CODE.get()?.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner);
+    let site = code.site_at(registers[REG_RIP as usize])?;
+    let hit = may_stop.then(|| code.hit(&site, &registers, &CheckedMemory)).flatten();
+    drop(code);
+
+    // A traced run has more of the harness's hits, so those must not count like the others.
+    if hit.is_none() {
+        let is_too_slow = IDLE_HITS.fetch_add(1, Relaxed) >= MAX_IDLE_HITS;
+        charge(&mut simulation, if is_too_slow { u32::MAX } else { 0 });
+        return None;
+    }
+
+    simulation.kernel.reach_site(current(), hit);
+    loop {
+        let logged = simulation.kernel.log.len();
+        if !simulation.kernel.preempt_before_site(current()) {
+            break;
+        }
+        simulation = super::give_way(simulation, logged);
+    }
+
+    let preemption = simulation.kernel.pass_site(current())?;
+    // SAFETY: this thread is the running one, and the handler returns to the stub.
+    let (stub, trap) = unsafe { stubs::stop_after(&site) };
+    PENDING.set(Some(ManuallyDrop::new(Pending { trap, next: site.end(), preemption })));
+    Some(stub)
+}

@@ -1,0 +1,258 @@
+//! The *sites* of a binary, where threads can meet: its atomic instructions, and those of locks.
+//!
+//! A site alone says little, because unoptimized code has one for all its locks. So a thread that
+//! reaches one is also unwound, up to the first function that does not belong to the language.
+
+mod cache;
+mod scan;
+mod table;
+
+pub(crate) use cache::prepare;
+pub use table::Access;
+pub(crate) use table::Site;
+
+use super::maps::map_forever;
+use super::memory::RealMemory;
+use super::symbols::{RUNTIME_FUNCTIONS, demangle, starts_with_any};
+use super::unwind::{Elf, Frame, Layout, Tables};
+use super::x86::{self, RBP, RIP, RSP, Registers};
+use node::mix;
+use object::{Object as _, ObjectSegment as _};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::ops::Range;
+use std::sync::Arc;
+use table::Table;
+
+/// The functions whose atomics are trusted: those that start threads, print and panic, and Go's
+/// scheduler. They would multiply the schedules of every test.
+const TRUSTED: [&str; 6] =
+    ["std::thread::", "std::io::stdio::", "std::panicking::", "std::rt::", "runtime.", "runtime/"];
+/// The harness's functions that run on the threads of closures.
+const HARNESS: [&str; 6] = [
+    "kernel::",
+    "service::execution::",
+    "backtrace::",
+    "tribunal::",
+    "tribunal_kernel::",
+    "tribunal_service::",
+];
+
+/// A thread is unwound within this much of its stack.
+const STACK_BYTES: usize = 4096;
+const MAX_FRAMES: usize = 24;
+/// How many of its callers tell two uses of a function apart, as of a library's lock.
+const CALLERS: usize = 2;
+
+/// What a function is to the search.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Role {
+    /// It names the sites that it reaches.
+    Tested,
+    /// It acts for its caller, as a lock of the language's library does.
+    Library,
+    /// No thread stops in it.
+    Trusted,
+}
+
+/// Whose code a binary has.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Owner {
+    Program,
+    /// It is this process's executable, which has the harness too.
+    Harness,
+}
+
+impl Owner {
+    fn role(self, function: &str) -> Role {
+        let is_harness = self == Self::Harness && starts_with_any(function, &HARNESS);
+        match function {
+            _ if is_harness || starts_with_any(function, &TRUSTED) => Role::Trusted,
+            _ if starts_with_any(function, &RUNTIME_FUNCTIONS) => Role::Library,
+            _ => Role::Tested,
+        }
+    }
+}
+
+/// An executable or a shared library.
+pub(crate) struct Binary {
+    bytes: &'static [u8],
+    owner: Owner,
+    table: Table,
+    unwinding: Tables<'static>,
+    /// Each segment's offsets in the file, and its address.
+    segments: Vec<(Range<u64>, u64)>,
+}
+
+impl Binary {
+    /// Returns `None` if the file is not an x86-64 binary, or if the host has no room for it.
+    pub(crate) fn open(file: &File, owner: Owner) -> Option<Self> {
+        let bytes = map_forever(file).ok()?;
+        let elf = Elf::parse(bytes).ok()?;
+        (elf.architecture() == object::Architecture::X86_64).then_some(())?;
+
+        let table = cache::get_or_make(file, bytes, || scan::scan(&elf, bytes, owner))?;
+        let segments = elf.segments().map(|segment| {
+            let (start, len) = segment.file_range();
+            (start..start.saturating_add(len), segment.address())
+        });
+        Some(Self {
+            bytes,
+            owner,
+            table: Table::new(table)?,
+            unwinding: Tables::of(&elf),
+            segments: segments.collect(),
+        })
+    }
+
+    /// Returns whether its functions are unknown, so that it has no sites.
+    pub(crate) fn is_opaque(&self) -> bool {
+        !self.table.has_functions()
+    }
+}
+
+/// A binary's code in one process.
+#[derive(Clone)]
+pub(crate) struct Mapped {
+    binary: Arc<Binary>,
+    pub(crate) addresses: Range<u64>,
+    /// What the process adds to the addresses in the binary.
+    bias: u64,
+}
+
+impl Mapped {
+    /// `offset` is the position in the file of the first address.
+    pub(crate) fn new(binary: Arc<Binary>, addresses: Range<u64>, offset: u64) -> Option<Self> {
+        // Segments can share a page, and then the code is the last one to begin in it.
+        const PAGE: u64 = 4096;
+        let (offsets, address) =
+            binary.segments.iter().rfind(|(own, _)| own.start / PAGE * PAGE <= offset)?;
+        let first = address.wrapping_add(offset).wrapping_sub(offsets.start);
+        let bias = addresses.start.wrapping_sub(first);
+        Some(Self::with_bias(binary, addresses, bias))
+    }
+
+    pub(crate) fn with_bias(binary: Arc<Binary>, addresses: Range<u64>, bias: u64) -> Self {
+        Self { binary, addresses, bias }
+    }
+
+    /// Iterates over its sites, in the order of their addresses in the process.
+    pub(crate) fn sites(&self) -> impl Iterator<Item = Site> {
+        let sites = self.binary.table.sites().map(|site| site.moved(self.bias));
+        sites.filter(|site| self.addresses.contains(&site.address))
+    }
+
+    pub(crate) fn site_at(&self, address: u64) -> Option<Site> {
+        self.addresses.contains(&address).then_some(())?;
+        Some(self.binary.table.site_at(address.wrapping_sub(self.bias))?.moved(self.bias))
+    }
+}
+
+/// A thread's arrival at a site.
+pub(crate) struct Hit {
+    /// The first function of the code under test on its stack.
+    pub(crate) function: Arc<str>,
+    pub(crate) access: Access,
+    /// A hash of the site and its callers.
+    pub(crate) path: u64,
+    /// The address of the atomic or the lock.
+    pub(crate) word: u64,
+}
+
+/// What is known about the code at one address.
+#[derive(Clone)]
+struct Position {
+    function: Arc<str>,
+    role: Role,
+    layout: Option<Layout>,
+}
+
+/// The code of one process.
+#[derive(Clone)]
+pub(crate) struct Code {
+    pub(crate) parts: Vec<Mapped>,
+    positions: BTreeMap<u64, Option<Position>>,
+}
+
+impl Code {
+    pub(crate) fn new(parts: Vec<Mapped>) -> Self {
+        Self { parts, positions: BTreeMap::new() }
+    }
+
+    pub(crate) fn site_at(&self, address: u64) -> Option<Site> {
+        self.parts.iter().find_map(|part| part.site_at(address))
+    }
+
+    /// Describes a thread that stands before a site. Returns `None` if it must not stop there.
+    pub(crate) fn hit(
+        &mut self,
+        site: &Site,
+        registers: &Registers,
+        memory: &dyn RealMemory,
+    ) -> Option<Hit> {
+        let stack: [u8; STACK_BYTES] = x86::peek(memory, registers[RSP]);
+        let mut frame = Frame { ip: registers[RIP], sp: registers[RSP], bp: registers[RBP] };
+        let innermost = self.position(frame.ip)?.function.clone();
+
+        let (mut tested, mut path) = (None, 0);
+        for depth in 0..MAX_FRAMES {
+            path = mix(path, frame.ip);
+            let Some(Position { function, role, layout }) = self.position(frame.ip) else { break };
+            match (&tested, role) {
+                (None, Role::Trusted) => return None,
+                (None, Role::Tested) => tested = Some((function.clone(), depth)),
+                (Some((_, first)), _) if depth == first + CALLERS => break,
+                _ => {}
+            }
+
+            let caller = layout.and_then(|layout| layout.caller(frame, &stack, registers[RSP]));
+            let Some(caller) = caller else { break };
+            frame = caller;
+        }
+
+        let instruction = x86::decode(site.code(), site.address);
+        let word = x86::operands(&instruction, registers, 0).next()?;
+        let function = tested.map_or(innermost, |(function, _)| function);
+        Some(Hit { function, access: site.access, path, word })
+    }
+
+    fn position(&mut self, address: u64) -> Option<&Position> {
+        let look_up = || {
+            let Mapped { binary, bias, .. } =
+                self.parts.iter().find(|part| part.addresses.contains(&address))?;
+            let address = address.wrapping_sub(*bias);
+            let function = binary.table.function_at(address)?.name(binary.bytes);
+            Some(Position {
+                role: match binary.table.is_c_library() {
+                    true => Role::Library,
+                    false => binary.owner.role(&function),
+                },
+                function: function.into(),
+                layout: binary.unwinding.layout(address),
+            })
+        };
+        self.positions.entry(address).or_insert_with(look_up).as_ref()
+    }
+}
+
+impl table::Function {
+    /// Returns its symbol, or its address if it has none.
+    fn name(&self, file: &[u8]) -> String {
+        match self.symbol(file) {
+            [] => format!("{:#x}", self.start),
+            symbol => demangle(symbol),
+        }
+    }
+}
+
+#[test]
+fn a_function_has_the_role_of_its_crate() {
+    let role = |function| Owner::Harness.role(function);
+    assert_eq!(role("shop::reserve::{{closure}}"), Role::Tested);
+    assert_eq!(role("<shop::Guard as core::ops::drop::Drop>::drop"), Role::Tested);
+    assert_eq!(role("<alloc::sync::Arc<T> as core::clone::Clone>::clone"), Role::Library);
+    assert_eq!(role("<&T as core::fmt::Debug>::fmt"), Role::Library);
+    assert_eq!(role("std::thread::scoped::scope"), Role::Trusted);
+    assert_eq!(role("kernel::host::entry::system_call"), Role::Trusted);
+    assert_eq!(Owner::Program.role("kernel::schedule"), Role::Tested);
+}

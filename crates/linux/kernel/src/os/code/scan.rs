@@ -1,0 +1,211 @@
+//! Finds a binary's sites.
+//!
+//! A breakpoint in data would corrupt it, so only known functions are decoded, each from its start.
+//! One with an invalid instruction has no sites, and nor has code that nothing leads to.
+
+use super::table::{self, Access, Function, Site};
+use super::{Owner, Role};
+use crate::os::executable::contains;
+use crate::os::unwind::{Elf, Tables};
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
+use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
+
+/// The beginnings of the names of the C library's locks. Its other atomics, such as those of
+/// `malloc`, are trusted.
+const LOCKS: [&str; 5] = ["pthread_mutex_", "pthread_rwlock_", "pthread_spin_", "sem_", "mtx_"];
+/// Only the C library defines this function.
+const C_LIBRARY_SYMBOL: &[u8] = b"__libc_start_main";
+
+/// A load or a store is a plain `mov`, so only its function shows that it is atomic. These are
+/// parts of the mangled names in unoptimized Rust.
+const NAMED_ACCESSES: [(&[u8], Access); 2] =
+    [(b"6atomic11atomic_load", Access::Load), (b"6atomic12atomic_store", Access::Store)];
+
+/// Returns a binary's table.
+pub(super) fn scan(elf: &Elf<'_>, file: &[u8], owner: Owner) -> Vec<u8> {
+    let functions = functions(elf, file);
+    let sections = elf.sections().filter(|section| section.kind() == SectionKind::Text);
+    let sections = Vec::from_iter(sections);
+    let code_of = |&Function { start, end, .. }: &Function| {
+        let data =
+            sections.iter().find_map(|section| section.data_range(start, end - start).ok()?);
+        data.unwrap_or_default()
+    };
+
+    let exports = || elf.dynamic_symbols().filter(|symbol| symbol.is_definition());
+    let is_c_library = exports().any(|symbol| symbol.name_bytes() == Ok(C_LIBRARY_SYMBOL));
+    let mut locks = Vec::new();
+    for symbol in exports().filter(|_| is_c_library) {
+        let is_lock = symbol.name().is_ok_and(|name| LOCKS.iter().any(|own| name.starts_with(own)));
+        let index = functions.binary_search_by_key(&symbol.address(), |function| function.start);
+        if let (true, Ok(index)) = (is_lock, index) {
+            // Some only jump to a function without a symbol.
+            let instructions = decode(code_of(&functions[index]), symbol.address());
+            locks.extend(instructions.iter().filter_map(jump_target).chain([symbol.address()]));
+        }
+    }
+
+    let mut sites = Vec::new();
+    for function in functions.iter().filter(|own| !is_c_library || locks.contains(&own.start)) {
+        let found = sites_in(code_of(function), function.start, function.symbol(file));
+        if !found.is_empty() && owner.role(&function.name(file)) != Role::Trusted {
+            sites.extend(found);
+        }
+    }
+    table::encode(&sites, &functions, is_c_library)
+}
+
+/// Returns the functions in the order of their addresses, without overlaps.
+fn functions(elf: &Elf<'_>, file: &[u8]) -> Vec<Function> {
+    let symbols = elf.symbols().chain(elf.dynamic_symbols());
+    let named = symbols.filter(|symbol| symbol.kind() == SymbolKind::Text).map(|symbol| Function {
+        start: symbol.address(),
+        end: symbol.address().saturating_add(symbol.size()),
+        symbol_at: symbol
+            .name_bytes()
+            .map_or(0, |name| name.as_ptr().addr().wrapping_sub(file.as_ptr().addr()) as u64),
+    });
+    let mut functions = Vec::from_iter(named);
+
+    if elf.symbols().next().is_none() {
+        let unnamed = Tables::of(elf).functions().into_iter();
+        functions.extend(unnamed.map(|own| Function {
+            start: own.start,
+            end: own.end,
+            symbol_at: 0,
+        }));
+    }
+
+    functions.retain(|function| function.start > 0 && function.start < function.end);
+    functions.sort_by_key(|function| function.start);
+    functions.dedup_by(|later, earlier| later.start < earlier.end);
+    functions
+}
+
+/// Returns the instructions of a function, or none if one is invalid.
+fn decode(code: &[u8], start: u64) -> Vec<Instruction> {
+    let all = Vec::from_iter(Decoder::with_ip(64, code, start, DecoderOptions::NONE));
+    if all.iter().any(Instruction::is_invalid) { Vec::new() } else { all }
+}
+
+fn jump_target(instruction: &Instruction) -> Option<u64> {
+    let is_jump =
+        instruction.op0_kind() == OpKind::NearBranch64 && instruction.mnemonic() != Mnemonic::Call;
+    is_jump.then(|| instruction.near_branch_target())
+}
+
+fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
+    let named = NAMED_ACCESSES.iter().find(|(part, _)| contains(symbol, part));
+    let named = named.map(|(_, access)| *access);
+    if named.is_none() && !may_be_atomic(code) {
+        return Vec::new();
+    }
+
+    let instructions = decode(code, start);
+    let mut targets = Vec::from_iter(instructions.iter().filter_map(jump_target));
+    targets.sort_unstable();
+    // The targets of a table of jumps are unknown, but no compiler puts data between them.
+    let has_table = instructions.iter().any(|instruction| {
+        instruction.mnemonic() == Mnemonic::Jmp && instruction.op0_kind() != OpKind::NearBranch64
+    });
+
+    let mut sites = Vec::new();
+    let mut is_reached = true;
+    for instruction in &instructions {
+        is_reached |= has_table || targets.binary_search(&instruction.ip()).is_ok();
+        if let Some(access) = access(instruction, named).filter(|_| is_reached) {
+            let bytes = &code[(instruction.ip() - start) as usize..][..instruction.len()];
+            sites.push(Site::new(instruction.ip(), access, bytes, relative_at(bytes)));
+        }
+        is_reached &= !matches!(
+            instruction.mnemonic(),
+            Mnemonic::Ret | Mnemonic::Jmp | Mnemonic::Ud2 | Mnemonic::Int3
+        );
+    }
+    sites
+}
+
+/// Returns `false` if some code has no byte that could be a `lock` or an `xchg`. That is much
+/// faster than decoding it.
+fn may_be_atomic(code: &[u8]) -> bool {
+    const ESCAPE: u8 = 0x0f;
+    let mut previous = 0;
+    code.windows(2).any(|pair| {
+        let before = std::mem::replace(&mut previous, pair[0]);
+        pair[0] == 0xf0 || matches!(pair, [0x86 | 0x87, ..0xc0]) && before != ESCAPE
+    })
+}
+
+/// Returns what an instruction does to an atomic. `named` is what its function's name says.
+fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
+    let operand = instruction.op_kinds().position(|kind| kind == OpKind::Memory)?;
+    // A fence is an atomic instruction on the top of the stack.
+    let base = instruction.memory_base();
+    if base == Register::RSP
+        && instruction.memory_displacement64() == 0
+        && instruction.mnemonic() == Mnemonic::Or
+    {
+        return None;
+    }
+    if instruction.has_lock_prefix() || instruction.mnemonic() == Mnemonic::Xchg {
+        return Some(named.unwrap_or(Access::Update));
+    }
+
+    let is_pointer = ![Register::RSP, Register::RBP, Register::RIP].contains(&base)
+        && instruction.memory_index() == Register::None
+        && instruction.memory_displacement64() == 0;
+    let access = if operand == 0 { Access::Store } else { Access::Load };
+    let is_move = matches!(instruction.mnemonic(), Mnemonic::Mov | Mnemonic::Movzx);
+    named.filter(|named| *named == access && is_move && is_pointer)
+}
+
+fn relative_at(bytes: &[u8]) -> Option<u8> {
+    let mut decoder = Decoder::new(64, bytes, DecoderOptions::NONE);
+    let instruction = decoder.decode();
+    let offset = decoder.get_constant_offsets(&instruction).displacement_offset();
+    instruction.is_ip_rel_memory_operand().then_some(offset as u8)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOCK_INC: [u8; 3] = [0xf0, 0xff, 0x07]; // lock inc dword ptr [rdi]
+    const RET: [u8; 1] = [0xc3];
+
+    fn offsets(parts: &[&[u8]], symbol: &str) -> Vec<(u64, Access)> {
+        let sites = sites_in(&parts.concat(), 0, symbol.as_bytes());
+        sites.iter().map(|site| (site.address, site.access)).collect()
+    }
+
+    #[test]
+    fn only_whole_instructions_are_sites() {
+        let constant = [0xb8, 0xf0, 0xff, 0x07, 0x00]; // mov eax, 0x7fff0
+        let (swap, swap_registers) = ([0x87, 0x07], [0x87, 0xd9]);
+        let found = offsets(&[&constant, &LOCK_INC, &swap, &swap_registers, &RET], "f");
+        assert_eq!(found, [(5, Access::Update), (8, Access::Update)]);
+    }
+
+    #[test]
+    fn data_in_a_function_is_never_a_site() {
+        assert_eq!(offsets(&[&RET, &LOCK_INC], "f"), []);
+        assert_eq!(offsets(&[&LOCK_INC, &RET, &[0x06]], "f"), []);
+
+        let skip_one_byte = [0x74, 0x01]; // je
+        assert_eq!(offsets(&[&skip_one_byte, &RET, &LOCK_INC, &RET], "f"), [(3, Access::Update)]);
+    }
+
+    #[test]
+    fn a_plain_move_is_a_site_only_where_a_symbol_says_so() {
+        let (spill, load) = ([0x48, 0x8b, 0x44, 0x24, 0xf8], [0x48, 0x8b, 0x00]);
+        let code = [&spill[..], &load, &RET];
+        assert_eq!(offsets(&code, "_ZN4core4sync6atomic11atomic_load17h"), [(5, Access::Load)]);
+        assert_eq!(offsets(&code, "_ZN4shop4load17h"), []);
+    }
+
+    #[test]
+    fn the_distance_to_a_static_is_found() {
+        assert_eq!(relative_at(&[0xf0, 0x83, 0x05, 1, 2, 3, 4, 9]), Some(3));
+        assert_eq!(relative_at(&LOCK_INC), None);
+    }
+}

@@ -1,0 +1,123 @@
+//! Detects a thread that spins while it waits for another thread to change some memory.
+//!
+//! A thread that has run for long is interrupted and single-stepped. It spins if two laps in a row
+//! have the same registers and read the same memory, because every later lap then does too. It is
+//! stopped at the point of the lap where its registers compare lowest. That does not depend on when
+//! it was interrupted, so the run stays deterministic. Any other thread continues, unaffected.
+//!
+//! The thread may be in `malloc`, so a check keeps hashes instead of lists.
+
+use super::memory::RealMemory;
+use super::x86::{self, Registers};
+use iced_x86::Register;
+use node::mix;
+
+/// The length of the longest lap that is recognized, in instructions.
+pub(crate) const LONGEST_LAP: u32 = 2000;
+
+/// The first lap only shows that the registers repeat. The next two are compared.
+const LAPS: u32 = 3;
+
+/// A thread between two instructions.
+pub(crate) trait Stepped {
+    fn registers(&self) -> Registers;
+
+    fn memory(&self) -> &dyn RealMemory;
+
+    /// Returns the base of `fs`.
+    fn thread_pointer(&self) -> u64;
+
+    /// Returns a hash of its vector registers.
+    fn vectors(&self) -> u64;
+
+    /// Returns whether it may be suspended here.
+    fn may_stop(&self) -> bool;
+}
+
+/// The result of a check.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Finding {
+    Spins,
+    Computes,
+}
+
+/// A check in progress.
+#[derive(Clone, Copy)]
+pub(crate) struct Check {
+    longest_lap: u32,
+    /// The registers with which each lap begins.
+    start: Option<Registers>,
+    /// The lowest registers at which the thread may stop.
+    lowest: Option<Registers>,
+    finished_laps: u32,
+    /// The length and the hash of this lap so far.
+    steps: u32,
+    hash: u64,
+    previous_hash: u64,
+}
+
+impl Check {
+    pub(crate) const fn new(longest_lap: u32) -> Self {
+        Self {
+            longest_lap,
+            start: None,
+            lowest: None,
+            finished_laps: 0,
+            steps: 0,
+            hash: 0,
+            previous_hash: 0,
+        }
+    }
+
+    /// Looks at the thread before its next instruction. Returns `None` if that must be stepped.
+    pub(crate) fn observe(&mut self, thread: &dyn Stepped) -> Option<Finding> {
+        let registers = thread.registers();
+        if self.start == Some(registers) {
+            self.finished_laps += 1;
+            if self.finished_laps == LAPS && self.hash != self.previous_hash {
+                return Some(Finding::Computes);
+            }
+            self.previous_hash = std::mem::replace(&mut self.hash, thread.vectors());
+            self.steps = 0;
+        }
+        self.start.get_or_insert(registers);
+        self.steps += 1;
+
+        match self.finished_laps {
+            _ if self.steps > self.longest_lap => return Some(Finding::Computes),
+            0 => {}
+            1..LAPS => {
+                self.hash = registers.into_iter().fold(self.hash, mix);
+                self.hash = mix(self.hash, hash_operands(thread));
+                if thread.may_stop() && self.lowest.is_none_or(|lowest| registers < lowest) {
+                    self.lowest = Some(registers);
+                }
+            }
+            LAPS => return (self.lowest == Some(registers)).then_some(Finding::Spins),
+            _ => return Some(Finding::Computes),
+        }
+        None
+    }
+}
+
+/// Hashes the memory that the next instruction names. A loop may count there, and not in registers.
+fn hash_operands(thread: &dyn Stepped) -> u64 {
+    const WORD: usize = 8;
+    const LONGEST_VECTOR: usize = 64;
+
+    let (memory, registers) = (thread.memory(), thread.registers());
+    let instruction = x86::next_instruction(memory, &registers);
+    let has_vector = (0..instruction.op_count())
+        .any(|operand| instruction.op_register(operand) >= Register::XMM0);
+
+    let operands = x86::operands(&instruction, &registers, thread.thread_pointer());
+    operands.fold(0, |hash, address| {
+        let bytes: [u8; LONGEST_VECTOR] = x86::peek(memory, address);
+        hash_bytes(hash, &bytes[..if has_vector { LONGEST_VECTOR } else { WORD }])
+    })
+}
+
+/// Adds whole words to a hash.
+pub(crate) fn hash_bytes(hash: u64, bytes: &[u8]) -> u64 {
+    bytes.as_chunks().0.iter().fold(hash, |hash, word| mix(hash, u64::from_le_bytes(*word)))
+}

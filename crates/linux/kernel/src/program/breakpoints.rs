@@ -1,0 +1,216 @@
+//! Sets the breakpoints of a program's process, and takes its threads through them.
+//!
+//! A breakpoint is an `int3` in place of a site's first byte. Only one thread runs at a time, so
+//! nothing is missed while that byte is back for a single step.
+
+use super::registers::Register::Rip;
+use crate::errno::{SysResult, unsupported};
+use crate::id::{Ino, ThreadId};
+use crate::memory::Addr;
+use crate::os::child::{self, Trap};
+use crate::os::code::{Binary, Code, Mapped, Owner, Site};
+use crate::os::memory::RealMemory as _;
+use crate::space::{LINKER, PAGE};
+use crate::state::Kernel;
+use node::Map;
+use std::ops::Range;
+use std::sync::Arc;
+
+const INT3: u8 = 0xcc;
+const LOCK_PREFIX: u8 = 0xf0;
+
+/// The breakpoints of all programs.
+#[derive(Default)]
+pub(crate) struct Patches {
+    /// By the id of each address space that has had any.
+    spaces: Map<u64, Patched>,
+    binaries: Map<Ino, Option<Arc<Binary>>>,
+}
+
+#[derive(Clone)]
+struct Patched {
+    code: Code,
+    is_armed: bool,
+}
+
+/// How a thread has left a site.
+pub(crate) enum Departure {
+    Free,
+    Preempted,
+    /// The instruction has raised a signal.
+    Faulted(Trap),
+}
+
+impl Patches {
+    /// Notes that a fork has inherited its parent's memory, and so its breakpoints.
+    pub(super) fn fork(&mut self, parent: u64, child: u64) {
+        if let Some(patched) = self.spaces.get(&parent).cloned() {
+            self.spaces.insert(child, patched);
+        }
+    }
+}
+
+impl Kernel {
+    fn space_of(&mut self, thread: ThreadId) -> u64 {
+        let pid = self.pid_of(thread);
+        self.programs.process(pid).space.id
+    }
+
+    /// Sets or removes the breakpoints of a thread's process, as its machine's schedule requires.
+    pub(crate) fn update_breakpoints(&mut self, thread: ThreadId) {
+        let machine = &self.machines[self.scheduler.threads[thread].machine.0];
+        let are_live = machine.live_breakpoints().is_some();
+        if !are_live && self.programs.patches.spaces.is_empty() {
+            return;
+        }
+
+        let space = self.space_of(thread);
+        let real = self.programs.task(thread).real.clone();
+        if let Some(Patched { code, is_armed }) = self.programs.patches.spaces.get_mut(&space) {
+            if !are_live && std::mem::take(is_armed) {
+                code.parts.iter().for_each(|part| _ = patch(&real, part, false));
+            }
+        } else if self.wants_breakpoints(thread) {
+            let code = Code::new(self.find_code(thread));
+            let failures = code.parts.iter().filter(|part| patch(&real, part, true).is_err());
+            let machine = self.scheduler.threads[thread].machine;
+            self.machines[machine.0].watched.has_opaque_code |= failures.count() > 0;
+            self.programs.patches.spaces.insert(space, Patched { code, is_armed: true });
+        }
+    }
+
+    /// Returns the executable and the libraries of a thread's process.
+    fn find_code(&mut self, thread: ThreadId) -> Vec<Mapped> {
+        let (pid, machine) = (self.pid_of(thread), self.scheduler.threads[thread].machine);
+        let executable = self.programs.process(pid).image.inode;
+        let maps = self.programs.task(thread).real.maps();
+
+        let mut parts = Vec::new();
+        for (addresses, offset) in maps.lines().filter_map(private_code) {
+            let start = addresses.start as usize;
+            let library = self.maps_within(start..start + 1).next().map(|map| map.inode);
+            // The loader and the dynamic linker lie above the executable, and were not mapped by it.
+            let inode = library.or(executable.filter(|_| start < LINKER.start));
+            let Some(inode) = inode else { continue };
+
+            let binary = self.binary(inode);
+            let is_opaque = library.is_none() && binary.as_ref().is_none_or(|own| own.is_opaque());
+            self.machines[machine.0].watched.has_opaque_code |= is_opaque;
+            parts.extend(binary.and_then(|binary| Mapped::new(binary, addresses, offset)));
+        }
+        parts
+    }
+
+    fn binary(&mut self, inode: Ino) -> Option<Arc<Binary>> {
+        let open = || {
+            let file = self.fs[inode].file().ok()?.backing(false).ok()?;
+            Binary::open(&file.into(), Owner::Program).map(Arc::new)
+        };
+        self.programs.patches.binaries.entry(inode).or_insert_with(open).clone()
+    }
+
+    /// Returns whether a trap is one of our breakpoints. The thread then stands before its site.
+    pub(crate) fn reach_breakpoint(&mut self, thread: ThreadId, trap: &Trap) -> SysResult<bool> {
+        if (trap.signal, trap.code) != (libc::SIGTRAP, libc::SI_KERNEL) {
+            return Ok(false);
+        }
+        let space = self.space_of(thread);
+        let task = self.programs.task(thread);
+        let (real, mut registers) = (task.real.clone(), task.registers);
+        let Some(Patched { code, .. }) = self.programs.patches.spaces.get_mut(&space) else {
+            return Ok(false);
+        };
+
+        registers[Rip] -= 1;
+        let Some(site) = code.site_at(registers[Rip]) else {
+            let is_own = code.parts.iter().any(|part| part.addresses.contains(&registers[Rip]));
+            return if is_own { Ok(false) } else { unsupported(COPIED_CODE) };
+        };
+
+        let hit = code.hit(&site, registers.0.first_chunk().expect("they come first"), &*real);
+        let task = self.programs.task(thread);
+        (task.registers, task.site) = (registers, Some(site));
+        self.reach_site(thread, hit);
+        Ok(true)
+    }
+
+    /// Takes a thread through the site before which it stands, if it does.
+    pub(crate) fn leave_breakpoint(&mut self, thread: ThreadId) -> SysResult<Departure> {
+        let Some(site) = self.programs.task(thread).site else { return Ok(Departure::Free) };
+        if self.preempt_before_site(thread) {
+            return Ok(Departure::Preempted);
+        }
+
+        let due = self.pass_site(thread);
+        self.programs.task(thread).site = None;
+        if due.is_none() && site.code()[0] == LOCK_PREFIX {
+            // No other thread runs, so the instruction is atomic without its prefix.
+            self.programs.task(thread).registers[Rip] += 1;
+            return Ok(Departure::Free);
+        }
+
+        if let Some(trap) = self.step_over(thread, &site)? {
+            return Ok(Departure::Faulted(trap));
+        }
+        let Some(preemption) = due else { return Ok(Departure::Free) };
+        self.stop_at_site(thread, preemption);
+        Ok(Departure::Preempted)
+    }
+
+    fn step_over(&mut self, thread: ThreadId, site: &Site) -> SysResult<Option<Trap>> {
+        let space = self.space_of(thread);
+        let is_armed = self.programs.patches.spaces.get(&space).is_some_and(|own| own.is_armed);
+        let task = self.programs.task(thread);
+        let write = |byte| match is_armed {
+            true => task.real.write(Addr(site.address as usize), &[byte]).or(unsupported(OWN_CODE)),
+            false => Ok(()),
+        };
+
+        write(site.code()[0])?;
+        let trap = task.real.step_once(&mut task.registers.0)?;
+        write(INT3)?;
+        Ok(trap)
+    }
+}
+
+const COPIED_CODE: &str = "a program that copies its own code, which has breakpoints in this case";
+const OWN_CODE: &str = "a program that protects its own code, which has breakpoints in this case";
+
+/// Returns the addresses and the file's offset in a line of `/proc/self/maps`, if it is for code.
+fn private_code(line: &str) -> Option<(Range<u64>, u64)> {
+    let number = |text| u64::from_str_radix(text, 16).ok();
+    let [addresses, "r-xp", offset, _, inode] = *Vec::from_iter(line.split(' ')).first_chunk()?
+    else {
+        return None;
+    };
+    let (start, end) = addresses.split_once('-').filter(|_| inode != "0")?;
+    Some((number(start)?..number(end)?, number(offset)?))
+}
+
+/// Sets or removes the breakpoints in some code. It is writable for as long as it has any.
+fn patch(real: &child::Thread, part: &Mapped, arms: bool) -> SysResult<()> {
+    let Range { start, end } = part.addresses;
+    let protect = |access: i32| {
+        let arguments = [start as usize, (end - start) as usize, access as usize, 0, 0, 0];
+        real.call(libc::SYS_mprotect, arguments).map(drop)
+    };
+    let sites = Vec::from_iter(part.sites());
+    if sites.is_empty() {
+        return Ok(());
+    }
+    protect(libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC)?;
+
+    let mut bytes = [0; PAGE];
+    for sites in sites.chunk_by(|a, b| a.address as usize / PAGE == b.address as usize / PAGE) {
+        let page = Addr(sites[0].address as usize / PAGE * PAGE);
+        real.read(page, &mut bytes)?;
+        for site in sites {
+            let (old, new) = if arms { (site.code()[0], INT3) } else { (INT3, site.code()[0]) };
+            let byte = &mut bytes[site.address as usize % PAGE];
+            // The program may have changed its code since it was mapped.
+            *byte = if *byte == old { new } else { *byte };
+        }
+        real.write(page, &bytes)?;
+    }
+    if arms { Ok(()) } else { protect(libc::PROT_READ | libc::PROT_EXEC) }
+}

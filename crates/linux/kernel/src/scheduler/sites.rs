@@ -1,0 +1,127 @@
+//! Preempts a thread before or after the site of a breakpoint, where its machine's schedule says so.
+//!
+//! A program and a closure both take these steps: `reach_site`, `preempt_before_site` until that
+//! returns `false`, `pass_site`, the instruction, and `stop_at_site` if a preemption is due then.
+
+use super::{Status, Thread};
+use crate::breakpoints::{Arrival, Picker};
+use crate::id::ThreadId;
+use crate::machine::{Point, Preemption};
+use crate::os::code::Hit;
+use crate::state::Kernel;
+use std::time::Duration;
+
+/// The most random preemptions at a machine's sites in a run, and the most time that they take. A
+/// correct test may have timeouts.
+const MAX_STOPS: u32 = 100;
+const MAX_TIME: Duration = Duration::from_millis(200);
+
+/// A thread that wakes within this time counts as a rival. No preemption of a plan is longer.
+const RIVAL_WITHIN: Duration = Duration::from_millis(1);
+
+impl Kernel {
+    /// Returns whether a thread's process should get breakpoints now, if it has none.
+    pub(crate) fn wants_breakpoints(&self, id: ThreadId) -> bool {
+        let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
+        self.machines[machine.0].live_breakpoints().is_some_and(|breakpoints| {
+            !(breakpoints.spares_first && ordinal == 0)
+                && self.rivals(id, breakpoints.spares_first).next().is_some()
+        })
+    }
+
+    /// Notes that a thread stands before a site. Without a `hit`, it must not stop there.
+    pub(crate) fn reach_site(&mut self, id: ThreadId, hit: Option<Hit>) {
+        let thread = &mut self.scheduler.threads[id];
+        let machine = &mut self.machines[thread.machine.0];
+        let Some(breakpoints) = machine.live_breakpoints() else { return };
+        machine.watched.spent += 1;
+
+        let is_spared = breakpoints.spares_first && thread.ordinal == 0;
+        let Some(hit) = hit.filter(|_| !is_spared) else { return };
+        machine.watched.arrive(&mut thread.trail, hit);
+
+        let has_called = std::mem::replace(&mut thread.trail.calls, thread.calls) != thread.calls;
+        if has_called && thread.last_call == Some(libc::SYS_sched_yield) {
+            machine.watched.priorities.yield_to_all(thread.ordinal);
+        }
+    }
+
+    /// Preempts a thread that stands before a site, if that is due. Returns whether it was.
+    pub(crate) fn preempt_before_site(&mut self, id: ThreadId) -> bool {
+        let Some(preemption) = self.due_at_site(id, false) else { return false };
+        self.scheduler.threads[id].trail.arrival.iter_mut().for_each(|own| own.stops += 1);
+        self.stop_at_site(id, preemption);
+        true
+    }
+
+    /// Notes that a thread goes through its site. Returns the preemption that is due after it.
+    pub(crate) fn pass_site(&mut self, id: ThreadId) -> Option<Preemption> {
+        let due = self.due_at_site(id, true);
+        let arrival = self.scheduler.threads[id].trail.arrival.take()?;
+
+        let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
+        let spares_first = self.machines[machine.0].schedule.breakpoints?.spares_first;
+        let (pid, has_rival) = (self.pid_of(id), self.has_rival(id, spares_first, RIVAL_WITHIN));
+        self.machines[machine.0].watched.pass(arrival, ordinal, pid, has_rival);
+        due
+    }
+
+    /// Carries out a preemption before or after a site.
+    pub(crate) fn stop_at_site(&mut self, id: ThreadId, preemption: Preemption) {
+        self.machines[self.scheduler.threads[id].machine.0].watched.stop();
+        self.suspend(id, preemption);
+    }
+
+    fn due_at_site(&mut self, id: ThreadId, after: bool) -> Option<Preemption> {
+        let thread = &self.scheduler.threads[id];
+        let machine = &self.machines[thread.machine.0];
+        // A paused machine's thread runs only to release its locks.
+        let arrival = thread.trail.arrival.clone().filter(|_| !machine.paused)?;
+
+        let is_here = |listed: &&Preemption| {
+            matches!(&listed.point, Point::Site(place) if *place == arrival.place)
+                && listed.after == after
+        };
+        let done = if after { 0 } else { arrival.stops };
+        if let Some(listed) = self.listed_preemptions(id).filter(is_here).nth(done) {
+            return Some(listed.clone());
+        }
+
+        let breakpoints = machine.schedule.breakpoints?;
+        let picker = breakpoints.picker.filter(|_| machine.watched.stops < MAX_STOPS)?;
+        self.pick_at_site(id, picker, arrival, after, breakpoints.spares_first)
+    }
+
+    fn pick_at_site(
+        &mut self,
+        id: ThreadId,
+        picker: Picker,
+        Arrival { place, step, stops, .. }: Arrival,
+        after: bool,
+        spares_first: bool,
+    ) -> Option<Preemption> {
+        let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
+        let is_first_look = after || stops == 0;
+        let watched = &mut self.machines[machine.0].watched;
+
+        if let Some(delay) = picker.hold(step, after).filter(|_| is_first_look) {
+            let has_time = delay * (watched.stops + 1) <= MAX_TIME;
+            return has_time.then(|| self.preemption(id, Point::Site(place), after, delay));
+        }
+
+        match picker.drop_at(step, after).filter(|_| is_first_look) {
+            Some(priority) => watched.priorities.lower(ordinal, priority),
+            // No rival has woken since the look before the site.
+            None if after => return None,
+            None => {}
+        }
+        let ready = self.rivals(id, spares_first).filter(|rival| rival.status == Status::Runnable);
+        let ready = ready.filter(|rival| !rival.is_stopped).map(|rival| rival.ordinal);
+        let priorities = &self.machines[machine.0].watched.priorities;
+        let successor = Some(priorities.outranking(picker, ordinal, ready)?);
+        Some(Preemption {
+            successor,
+            ..self.preemption(id, Point::Site(place), after, Duration::ZERO)
+        })
+    }
+}

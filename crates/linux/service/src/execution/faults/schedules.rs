@@ -1,0 +1,100 @@
+//! Converts preemptions between a case's types, which are saved, and the kernel's, which are not.
+
+use crate::scenario::config::{Access, Instruction, Picker, Place, Preemption, Stepping, Stops};
+use kernel::{CallNumber, Point};
+use std::time::Duration;
+
+impl From<&Preemption> for kernel::Preemption {
+    fn from(own: &Preemption) -> Self {
+        let call = CallNumber { children: own.children, calls: own.call };
+        let point = match (&own.atomic, own.instruction) {
+            (Some(place), _) => Point::Site(place.into()),
+            (None, Some(Instruction { steps, atomic, address })) => {
+                Point::Instruction(call, kernel::Instruction { steps, atomic, address })
+            }
+            (None, None) => Point::Call(call),
+        };
+        Self {
+            incarnation: own.incarnation.saturating_sub(1),
+            thread: own.thread,
+            point,
+            after: own.after,
+            delay: Duration::from_micros(own.delay_us),
+            successor: own.successor,
+        }
+    }
+}
+
+impl From<&kernel::Preemption> for Preemption {
+    fn from(theirs: &kernel::Preemption) -> Self {
+        let common = Self {
+            incarnation: theirs.incarnation + 1,
+            thread: theirs.thread,
+            after: theirs.after,
+            delay_us: theirs.delay.as_micros() as u64,
+            successor: theirs.successor,
+            ..Self::default()
+        };
+        let (call, instruction) = match theirs.point {
+            Point::Site(ref place) => return Self { atomic: Some(place.clone().into()), ..common },
+            Point::Call(call) => (call, None),
+            Point::Instruction(call, kernel::Instruction { steps, atomic, address }) => {
+                (call, Some(Instruction { steps, atomic, address }))
+            }
+        };
+        Self { children: call.children, call: call.calls, instruction, ..common }
+    }
+}
+
+impl From<&Place> for kernel::Place {
+    fn from(Place { function, access, nth }: &Place) -> Self {
+        let access = match access {
+            Access::Load => kernel::Access::Load,
+            Access::Store => kernel::Access::Store,
+            Access::Update => kernel::Access::Update,
+        };
+        Self { function: function.as_str().into(), access, nth: *nth }
+    }
+}
+
+impl From<kernel::Place> for Place {
+    fn from(kernel::Place { function, access, nth }: kernel::Place) -> Self {
+        let access = match access {
+            kernel::Access::Load => Access::Load,
+            kernel::Access::Store => Access::Store,
+            kernel::Access::Update => Access::Update,
+        };
+        Self { function: function.to_string(), access, nth }
+    }
+}
+
+impl From<Picker> for kernel::Picker {
+    fn from(picker: Picker) -> Self {
+        match picker {
+            Picker::Pct { seed, depth, steps } => Self::Pct { seed, depth, steps },
+            Picker::Paths { seed, one_in, delay_us } => {
+                Self::Paths { seed, one_in, delay: Duration::from_micros(delay_us.into()) }
+            }
+        }
+    }
+}
+
+impl From<Stepping> for kernel::Stepping {
+    fn from(own: Stepping) -> Self {
+        Self {
+            seed: own.seed,
+            budget: own.budget,
+            only_workers: own.only_workers,
+            spares_first: own.spares_first,
+            stretch_one_in: own.stretch_one_in,
+            stops: match own.stops {
+                Stops::InStep(detours) => kernel::Stops::InStep(detours),
+                Stops::Atomics(one_in) => kernel::Stops::Atomics(one_in),
+                Stops::Once(last) => kernel::Stops::Once(last),
+                Stops::Anywhere(one_in) => kernel::Stops::Anywhere(one_in),
+                Stops::Only(number) => kernel::Stops::Only(number),
+            },
+            delay: Duration::from_micros(own.delay_us.into()),
+        }
+    }
+}

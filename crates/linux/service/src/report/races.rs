@@ -1,0 +1,88 @@
+//! Says how far the search for races between system calls has come, and what it has left out.
+
+use crate::evidence::Fact;
+use crate::evidence::rules::Campaign;
+use crate::execution;
+use crate::kinds::NOT_EXERCISED;
+use crate::scenario::races::{Coverage, HITS};
+use explorer::story::plural;
+use serde_json::{Value, json};
+use world::FaultKind;
+
+impl Campaign<'_> {
+    /// Returns the number of cases whose threads have passed breakpoints, and the most places of one.
+    fn breakpoints(&self) -> Option<(u64, u32)> {
+        let seen = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
+            Fact::Breakpoints { places } => Some((count.cases, *places)),
+            _ => None,
+        });
+        seen.reduce(|(cases, most), (more, places)| (cases + more, most.max(places)))
+    }
+
+    /// Returns the lines of a pass, given the progress of the test's plan.
+    pub(crate) fn races(&self, plan: Option<Coverage>) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some((cases, places)) = self.breakpoints() {
+            let (cases, places) =
+                (plural(cases as usize, "case"), plural(places as usize, "place"));
+            let mut line = format!("  races    {cases} had breakpoints, at up to {places}");
+            if let cut_short @ 1.. = self.totals.cases(&Fact::BreakpointsRanOut) {
+                line += &format!(" · {cut_short} used up their {HITS} hits, and then ran freely");
+            }
+            lines.push(line);
+        }
+
+        lines.extend(plan.filter(|plan| plan.places > 0).map(describe_plan));
+        lines.extend(self.totals.has(&Fact::OpaqueCode).then(|| {
+            "  not exercised   races on the atomics of an executable that can get no breakpoints, \
+             as when it has neither symbols nor unwind tables"
+                .to_owned()
+        }));
+        lines
+    }
+
+    /// Returns the same for programs.
+    pub(crate) fn races_as_json(&self, plan: Option<Coverage>) -> Option<Value> {
+        let (cases, places) = self.breakpoints()?;
+        let plan = plan.map(|Coverage { places, depth, schedules, deeper, is_partial }| {
+            json!({
+                "meetings": places,
+                "exhausted_depth": depth,
+                "schedules": schedules + deeper.unwrap_or(0),
+                "is_partial": is_partial,
+            })
+        });
+        let cut_short = self.totals.cases(&Fact::BreakpointsRanOut);
+        Some(json!({ "cases": cases, "places": places, "cut_short": cut_short, "plan": plan }))
+    }
+
+    /// Says so if a test should have had preemptions between instructions, and cannot.
+    pub(super) fn stepping_gap(&self) -> Option<String> {
+        let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
+        let gap = execution::stepping_gap().filter(|_| is_wanted)?;
+        Some(format!("  not exercised   races between instructions: {gap}"))
+    }
+
+    pub(super) fn untested_races(&self) -> &'static str {
+        let [between_instructions, ..] = NOT_EXERCISED;
+        match self.totals.has(&Fact::Stepped) {
+            true => "two threads at once: one runs at a time, so memory orderings have no effect",
+            false => between_instructions,
+        }
+    }
+}
+
+fn describe_plan(Coverage { places, depth, schedules, deeper, is_partial }: Coverage) -> String {
+    let tried = match (depth, deeper) {
+        (0, None) => "that is too many to try in order, so only random cases have".to_owned(),
+        (0, Some(tried)) => format!("{tried} were tried: more seeds would try the rest"),
+        (_, deeper) => {
+            let most = plural(depth, "preemption");
+            let more = deeper.filter(|more| *more > 0);
+            let more = more.map(|more| format!(", and {more} with {}", depth + 1));
+            format!("tried all {schedules} schedules with up to {most}{}", more.unwrap_or_default())
+        }
+    };
+    let left_out = if is_partial && depth > 0 { " · left out: long loops" } else { "" };
+    format!("  order    threads meet at {} · {tried}{left_out}", plural(places, "place"))
+}

@@ -1,0 +1,154 @@
+//! Searches for races that have no system call in their windows.
+//!
+//! Some random cases preempt threads at the breakpoints of atomics and locks, and a few by single
+//! steps. A short test without machines also gets a `plan`, which tries its schedules in order.
+
+mod neighbors;
+mod plan;
+
+pub(super) use neighbors::{has_preemptions, neighbors};
+pub(crate) use plan::{Coverage, Plan, Survey, run_seed};
+
+use super::config::{Breakpoints, Choices, Picker, Settings, Stepping, Stops};
+use super::{Service, ServiceCase, variations};
+use crate::kinds::pick;
+use node::{Rng, mix};
+use world::FaultKind;
+
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"stepping");
+
+/// The most hits of a case, which take up to 0.1 s. That is about ten requests to a server on tokio.
+pub(crate) const HITS: u32 = 3000;
+/// The most single steps of a case, which take about 0.2 s.
+const STEPS: u32 = 24_000;
+
+/// A stop of this length outlasts the other preemptions of a test without `pause`.
+const USUAL_DELAY_US: u32 = 1000;
+/// One of this length also makes a thread of Python ask for the interpreter's lock.
+const LONG_DELAY_US: u32 = 8000;
+/// In this time, a request that was sent together with another arrives too.
+const REQUEST_DELAY_US: u32 = 20_000;
+/// The mean gap between long stops, in instructions. An interpreter needs hundreds for one line.
+const SPARSE: u32 = 4000;
+
+/// The depths of PCT, by their odds. Most published races need two or three orderings.
+const DEPTHS: [u32; 4] = [2, 2, 3, 3];
+/// Guesses at the number of hits, within which PCT places its points. One that is up to three times
+/// too large costs at most that factor for each point.
+const HIT_COUNTS: [u32; 6] = [10, 30, 30, 100, 300, HITS];
+/// The shares of paths that hold their threads: for a test's few, and for a runtime's hundreds.
+const FEW_PATHS_ONE_IN: [u32; 3] = [2, 4, 8];
+const MANY_PATHS_ONE_IN: [u32; 4] = [2, 4, 16, 32];
+
+/// How many of a test's random cases search for such races, as one in so many.
+struct Odds {
+    breakpoints: u64,
+    /// Of the other cases. Stepping is slow, and only a race on plain memory needs it.
+    stepping: u64,
+}
+
+impl Odds {
+    fn of(case: &ServiceCase, service: &Service) -> Self {
+        // A solo test's cases differ in little else. Those of closures are cheap, and their tests
+        // have many, so a smaller share is enough.
+        match (service.runs_programs, service.is_solo) {
+            (true, true) => Self { breakpoints: 4, stepping: 5 },
+            (true, false) => Self { breakpoints: 3, stepping: 12 },
+            (false, true) => Self { breakpoints: 4, stepping: 16 },
+            // A runtime's workers are nearly always rivals, so such a case uses its whole budget.
+            (false, false) if Settings::of(&case.nodes).multi_thread => {
+                Self { breakpoints: 8, stepping: 120 }
+            }
+            (false, false) => Self { breakpoints: 8, stepping: 24 },
+        }
+    }
+}
+
+/// Lets some cases preempt threads between system calls. A solo test always has some, and any other
+/// has them under `pause`.
+pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    let may_pause = |node: &usize| service.can_hit(&case.nodes[*node].name, FaultKind::Pause);
+    let nodes =
+        Vec::from_iter((0..case.nodes.len()).filter(|node| service.is_solo || may_pause(node)));
+    if nodes.is_empty() {
+        return;
+    }
+
+    let (node, odds) = (pick(rng, &nodes), Odds::of(case, service));
+    // The scheduler makes its own calls, and must have the whole of its share of cases.
+    let has_own_calls = service.is_solo || !explorer::is_scheduled(case.seed);
+    if has_own_calls && rng.below(odds.breakpoints) == 0 {
+        let since_call = bring_calls_together(case, rng);
+        add_breakpoints(&mut case.nodes[node].choices, since_call, service, rng);
+    } else if rng.below(odds.stepping) == 0 {
+        add_stepping(&mut case.nodes[node].choices, service, rng);
+    }
+}
+
+/// Makes calls start together, and returns the first of one such group.
+fn bring_calls_together(case: &mut ServiceCase, rng: &mut Rng) -> Option<u32> {
+    variations::make_bursts(case);
+
+    let early = Vec::from_iter(case.calls.iter().filter(|call| call.at < case.heal_at));
+    let bursts = Vec::from_iter(early.chunk_by(|a, b| a.at == b.at));
+    // An early one leaves the later ones to the rest of the budget.
+    let index = rng.below(bursts.len().max(1) as u64).min(rng.below(bursts.len().max(1) as u64));
+    Some(bursts.get(index as usize)?[0].id)
+}
+
+/// Returns breakpoints that preempt only where a case lists that.
+fn listed_breakpoints(service: &Service) -> Breakpoints {
+    Breakpoints { since_call: None, budget: HITS, spares_first: service.runs_libtest, picker: None }
+}
+
+fn add_breakpoints(
+    choices: &mut Choices,
+    since_call: Option<u32>,
+    service: &Service,
+    rng: &mut Rng,
+) {
+    let seed = rng.below(1 << 16) as u32;
+    // PCT never lets time pass, so a server's other request would seldom be there.
+    let pct_in_four = if service.is_solo { 3 } else { 1 };
+
+    let picker = if rng.below(4) < pct_in_four {
+        Picker::Pct { seed, depth: pick(rng, &DEPTHS), steps: pick(rng, &HIT_COUNTS) }
+    } else if service.is_solo {
+        Picker::Paths { seed, one_in: pick(rng, &FEW_PATHS_ONE_IN), delay_us: USUAL_DELAY_US }
+    } else {
+        let delay_us = pick(rng, &[USUAL_DELAY_US, LONG_DELAY_US, REQUEST_DELAY_US]);
+        Picker::Paths { seed, one_in: pick(rng, &MANY_PATHS_ONE_IN), delay_us }
+    };
+
+    // Other preemptions would spoil PCT's odds, and the shrinker would have to remove them.
+    choices.preempt_one_in = None;
+    choices.breakpoints =
+        Some(Breakpoints { since_call, picker: Some(picker), ..listed_breakpoints(service) });
+}
+
+/// Draws one of a few settings. Most look at the first stretches, where a test's race is.
+fn add_stepping(choices: &mut Choices, service: &Service, rng: &mut Rng) {
+    let only_workers = rng.below(3) > 0;
+    let (gap, stretch_one_in) = match only_workers {
+        true => (pick(rng, &[40, 400, SPARSE]), 1),
+        false => (pick(rng, &[100, SPARSE]), pick(rng, &[1, 8])),
+    };
+    let delay_us = match gap {
+        SPARSE if service.faults.has(FaultKind::Pause) => LONG_DELAY_US,
+        _ => pick(rng, &[0, USUAL_DELAY_US]),
+    };
+
+    // Preemptions at system calls would keep two workers from starting side by side.
+    choices.preempt_one_in.take_if(|_| service.is_solo && only_workers);
+    choices.stepping = Some(Stepping {
+        seed: rng.below(1 << 16) as u32,
+        budget: STEPS,
+        only_workers,
+        spares_first: service.runs_libtest,
+        stretch_one_in,
+        stops: Stops::Anywhere(gap),
+        delay_us,
+    });
+}

@@ -1,0 +1,106 @@
+//! Other schedules for a saved case that has preemptions, and that passes after an edit.
+//!
+//! The edit may only have moved the race. So the preemptions first move a little, and are then
+//! replaced by those of the test's plan and of random rules.
+
+use super::{KEY, add_breakpoints, add_stepping};
+use crate::kinds::pick;
+use crate::scenario::config::{Choices, Config, Preemption};
+use crate::scenario::{Service, ServiceCase};
+use explorer::subject::MAX_NEIGHBORS;
+use node::{Rng, mix};
+use world::Seed;
+
+/// A variant, with a description of its change.
+type Neighbor = (String, ServiceCase);
+
+const MOVES: [i32; 6] = [1, -1, 2, -2, 3, -3];
+/// The rates of preemptions at system calls, as one in so many.
+const RATES: [u32; 3] = [2, 4, 8];
+
+fn is_preempted(Config { choices, .. }: &Config) -> bool {
+    !choices.preempt.is_empty() || choices.preempts_at_random()
+}
+
+/// Returns whether a case preempts any thread.
+pub(in crate::scenario) fn has_preemptions(case: &ServiceCase) -> bool {
+    case.nodes.iter().any(is_preempted)
+}
+
+/// Returns lists of variants, each with its likeliest first.
+pub(in crate::scenario) fn neighbors(case: &ServiceCase, service: &Service) -> [Vec<Neighbor>; 3] {
+    if !has_preemptions(case) {
+        return Default::default();
+    }
+
+    let choices = || case.nodes.iter().map(|node| &node.choices);
+    let is_between_calls = choices().any(|own| is_stepped(own) || own.breakpoints.is_some());
+    let plan = service.plan.as_ref().filter(|_| is_between_calls);
+    let planned = (1..MAX_NEIGHBORS / 2).map_while(|position| plan?.case_at(service, position));
+    let planned = planned.map(|case| ("threads are preempted at other atomics".to_owned(), case));
+
+    [
+        MOVES.into_iter().map(|count| moved(case, count)).collect(),
+        (0..MAX_NEIGHBORS as u64).map(|number| redrawn(case, service, number)).collect(),
+        planned.collect(),
+    ]
+}
+
+fn is_stepped(choices: &Choices) -> bool {
+    choices.stepping.is_some() || choices.preempt.iter().any(|own| own.instruction.is_some())
+}
+
+/// Moves each preemption by a number of its own events.
+fn moved(case: &ServiceCase, count: i32) -> Neighbor {
+    let mut case = case.clone();
+    let all = case.nodes.iter_mut().flat_map(|node| &mut node.choices.preempt);
+    for Preemption { call, instruction, atomic, .. } in all {
+        let number = match (atomic, instruction) {
+            (Some(place), _) => &mut place.nth,
+            (_, Some(stop)) => stop.atomic.as_mut().unwrap_or(&mut stop.steps),
+            // A thread's start is still there.
+            _ if *call == 0 => continue,
+            _ => call,
+        };
+        *number = number.saturating_add_signed(count).max(1);
+    }
+    (format!("the preemptions move by {count:+} events"), case)
+}
+
+/// Replaces the preemptions by random ones of the same kind.
+fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
+    let (mut case, rng) = (case.clone(), &mut Rng::new(mix(KEY, number)));
+    let mut is_at_calls = false;
+
+    for Config { choices, .. } in case.nodes.iter_mut().filter(|node| is_preempted(node)) {
+        let old = choices.clone();
+        choices.stop_preempting();
+
+        // An older case has stepped to its atomics, which breakpoints now find.
+        if is_stepped(&old) && number.is_multiple_of(2) {
+            add_stepping(choices, service, rng);
+        } else if is_stepped(&old) || old.breakpoints.is_some() {
+            add_breakpoints(choices, old.breakpoints.and_then(|old| old.since_call), service, rng);
+        } else {
+            is_at_calls = true;
+            choices.preempt_one_in = Some(pick(rng, &RATES));
+            add_load(choices, &old, service);
+        }
+    }
+
+    // Preemptions at calls are drawn from the seed. In a solo test, that has no operations to keep.
+    if is_at_calls && service.is_solo {
+        case.seed = Seed(rng.bits());
+    }
+    ("threads are preempted at other places".to_owned(), case)
+}
+
+/// Adds long preemptions, if the old ones were long.
+fn add_load(choices: &mut Choices, old: &Choices, service: &Service) {
+    let is_long = |own: &Preemption| own.delay_us > super::USUAL_DELAY_US.into();
+    let has_long = old.preempt.iter().any(is_long);
+    choices.slow = old.slow || has_long && !service.is_solo;
+    choices.long_preemption_period = old.long_preemption_period;
+    choices.long_preemption_rarity =
+        old.long_preemption_rarity.or((has_long && service.is_solo).then_some(1));
+}
