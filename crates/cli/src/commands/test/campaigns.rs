@@ -218,7 +218,13 @@ impl<'a> Campaigns<'a> {
         let code = searched::exit_code(&searched);
         let cases = searched.json["cases"].as_u64().unwrap_or_default();
         let summary = match (code, &searched.verdict) {
-            (exit::HOLDS, _) => format!("ok ({})", plural(cases as usize, "seed")),
+            (exit::HOLDS, _) => {
+                let depth = searched.json["evidence"]["races"]["plan"]["exhausted_depth"].as_u64();
+                let schedules = depth.filter(|depth| *depth > 0).map(|depth| {
+                    format!(", with the schedules of up to {}", plural(depth as usize, "preemption"))
+                });
+                format!("ok ({}{})", plural(cases as usize, "seed"), schedules.unwrap_or_default())
+            }
             (exit::VIOLATED, Verdict::Violated(anomaly)) => {
                 format!("FAILED ({})", anomaly.signature())
             }

@@ -50,10 +50,9 @@ pub struct Survey {
 
 impl Watched {
     pub(crate) fn survey(&self, budget: u32) -> Survey {
-        let paths = BTreeSet::from_iter(self.visits.iter().map(|visit| visit.arrival.step.path));
         let mut survey = Survey {
             hits: self.visits.len() as u32,
-            paths: paths.len() as u32,
+            paths: self.paths.len() as u32,
             is_cut_short: self.spent >= budget,
             has_opaque_code: self.has_opaque_code,
             ..Survey::default()

@@ -71,6 +71,8 @@ pub(crate) struct Watched {
     pub(crate) has_opaque_code: bool,
     pub(crate) priorities: Priorities,
     steps: u32,
+    /// The rank of each path.
+    paths: BTreeMap<u64, u32>,
     visits: Vec<Visit>,
     /// The number of visits before the last preemption.
     settled: usize,
@@ -87,7 +89,9 @@ impl Watched {
 
         let nth = count(trail.by_place.entry((function.clone(), access)).or_default());
         let round = count(trail.by_path.entry(path).or_default());
-        let step = Step { number: count(&mut self.steps), path, round };
+        let next_rank = self.paths.len() as u32 + 1;
+        let rank = *self.paths.entry(path).or_insert(next_rank);
+        let step = Step { number: count(&mut self.steps), path, rank, round };
         trail.arrival =
             Some(Arrival { place: Place { function, access, nth }, step, word, stops: 0 });
     }

@@ -31,8 +31,9 @@ pub enum Picker {
     Paths {
         /// Decides the paths.
         seed: u32,
-        /// One in this many is chosen.
-        one_in: u32,
+        /// The `n`th path that threads reach is chosen with odds of `share` in `n`, and at most
+        /// one in two. So a program with few paths and one with hundreds need no different rule.
+        share: u32,
         /// How long a thread is held.
         delay: Duration,
     },
@@ -44,6 +45,8 @@ pub(crate) struct Step {
     /// Its position among the machine's hits, from 1.
     pub(crate) number: u32,
     pub(crate) path: u64,
+    /// The position of that path among all that the machine has reached, from 1.
+    pub(crate) rank: u32,
     /// Its position among its thread's hits with that path, from 1.
     pub(crate) round: u32,
 }
@@ -58,9 +61,12 @@ pub(crate) struct Priorities {
 impl Picker {
     /// Returns how long a thread is held before or after a step, if it is.
     pub(crate) fn hold(self, step: Step, after: bool) -> Option<Duration> {
-        let Self::Paths { seed, one_in, delay } = self else { return None };
+        let Self::Paths { seed, share, delay } = self else { return None };
         let mut rng = Rng::new(mix(seed.into(), step.path));
-        let is_chosen = rng.below(one_in.max(1).into()) == 0 && (rng.below(2) == 0) == after;
+        // A fraction, so that a path stays chosen when shrinking lowers its rank.
+        let (fraction, side) = (rng.below(1 << 16), rng.below(2) == 0);
+        let out_of = u64::from(step.rank).max(2 * u64::from(share));
+        let is_chosen = fraction * out_of < u64::from(share) << 16 && side == after;
         (is_chosen && step.round <= HELD_ROUNDS).then_some(delay)
     }
 
@@ -121,7 +127,7 @@ mod tests {
 
             order.push(running);
             left[running as usize] -= 1;
-            let step = Step { number: order.len() as u32, path: 0, round: 1 };
+            let step = Step { number: order.len() as u32, path: 0, rank: 1, round: 1 };
             let drops = [false, true].map(|after| picker.drop_at(step, after));
             drops.into_iter().flatten().for_each(|priority| priorities.lower(running, priority));
         }
@@ -152,14 +158,15 @@ mod tests {
 
     #[test]
     fn a_path_is_held_on_one_side_and_in_its_first_rounds() {
-        let picker = Picker::Paths { seed: 7, one_in: 4, delay: Duration::from_millis(1) };
-        let sides = |path, round| {
-            let holds =
-                [false, true].map(|after| picker.hold(Step { number: 1, path, round }, after));
-            holds.into_iter().flatten().count()
+        let picker = Picker::Paths { seed: 7, share: 4, delay: Duration::from_millis(1) };
+        let sides = |path, rank, round| {
+            let step = Step { number: 1, path, rank, round };
+            [false, true].into_iter().filter_map(|after| picker.hold(step, after)).count()
         };
+        let chosen = |rank| (0..1000).map(|path| sides(path, rank, 1)).sum::<usize>();
 
-        assert!((0..1000).all(|path| sides(path, 1) <= 1 && sides(path, HELD_ROUNDS + 1) == 0));
-        assert!((200..300).contains(&(0..1000).map(|path| sides(path, 1)).sum::<usize>()));
+        assert!((0..1000).all(|path| sides(path, 1, 1) <= 1));
+        assert!((0..1000).all(|path| sides(path, 1, HELD_ROUNDS + 1) == 0));
+        assert!((450..550).contains(&chosen(3)) && (70..130).contains(&chosen(40)));
     }
 }

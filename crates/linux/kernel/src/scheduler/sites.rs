@@ -11,10 +11,8 @@ use crate::os::code::Hit;
 use crate::state::Kernel;
 use std::time::Duration;
 
-/// The most random preemptions at a machine's sites in a run, and the most time that they take. A
-/// correct test may have timeouts.
+/// The most random preemptions at a machine's sites in a run. A correct test may have timeouts.
 const MAX_STOPS: u32 = 100;
-const MAX_TIME: Duration = Duration::from_millis(200);
 
 /// A thread that wakes within this time counts as a rival. No preemption of a plan is longer.
 const RIVAL_WITHIN: Duration = Duration::from_millis(1);
@@ -105,8 +103,7 @@ impl Kernel {
         let watched = &mut self.machines[machine.0].watched;
 
         if let Some(delay) = picker.hold(step, after).filter(|_| is_first_look) {
-            let has_time = delay * (watched.stops + 1) <= MAX_TIME;
-            return has_time.then(|| self.preemption(id, Point::Site(place), after, delay));
+            return Some(self.preemption(id, Point::Site(place), after, delay));
         }
 
         match picker.drop_at(step, after).filter(|_| is_first_look) {

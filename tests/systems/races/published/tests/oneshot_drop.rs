@@ -1,6 +1,7 @@
-//! https://github.com/faern/oneshot/pull/60: oneshot 0.1.10, fixed in 0.1.11.
+//! https://github.com/faern/oneshot/pull/60 and /pull/74: oneshot 0.1.10, fixed in 0.1.12.
 //!
-//! A polled receiver panics if it is dropped while the sender takes its waker.
+//! A polled receiver panics if it is dropped while the sender takes its waker. In 0.1.11 it frees
+//! the channel instead, which the sender still uses.
 
 use std::future::Future;
 use std::pin::Pin;

@@ -183,7 +183,8 @@ impl Code {
         self.parts.iter().find_map(|part| part.site_at(address))
     }
 
-    /// Describes a thread that stands before a site. Returns `None` if it must not stop there.
+    /// Describes a thread that stands before a site. Returns `None` if it must not stop there, or
+    /// if only the language has led it there, as at the start of a thread.
     pub(crate) fn hit(
         &mut self,
         site: &Site,
@@ -192,9 +193,11 @@ impl Code {
     ) -> Option<Hit> {
         let stack: [u8; STACK_BYTES] = x86::peek(memory, registers[RSP]);
         let mut frame = Frame { ip: registers[RIP], sp: registers[RSP], bp: registers[RBP] };
-        let innermost = self.position(frame.ip)?.function.clone();
 
-        let (mut tested, mut path) = (None, 0);
+        // Go has no tables to unwind by, so its locks must stand for their callers.
+        let innermost = self.position(frame.ip)?;
+        let stands_alone = innermost.layout.is_none();
+        let (mut tested, mut path) = (stands_alone.then(|| (innermost.function.clone(), 0)), 0);
         for depth in 0..MAX_FRAMES {
             path = mix(path, frame.ip);
             let Some(Position { function, role, layout }) = self.position(frame.ip) else { break };
@@ -212,8 +215,7 @@ impl Code {
 
         let instruction = x86::decode(site.code(), site.address);
         let word = x86::operands(&instruction, registers, 0).next()?;
-        let function = tested.map_or(innermost, |(function, _)| function);
-        Some(Hit { function, access: site.access, path, word })
+        Some(Hit { function: tested?.0, access: site.access, path, word })
     }
 
     fn position(&mut self, address: u64) -> Option<&Position> {

@@ -37,9 +37,9 @@ const DEPTHS: [u32; 4] = [2, 2, 3, 3];
 /// Guesses at the number of hits, within which PCT places its points. One that is up to three times
 /// too large costs at most that factor for each point.
 const HIT_COUNTS: [u32; 6] = [10, 30, 30, 100, 300, HITS];
-/// The shares of paths that hold their threads: for a test's few, and for a runtime's hundreds.
-const FEW_PATHS_ONE_IN: [u32; 3] = [2, 4, 8];
-const MANY_PATHS_ONE_IN: [u32; 4] = [2, 4, 16, 32];
+/// The shares of paths that hold their threads. A large one reaches further into a runtime's
+/// hundreds, and a small one lets threads overtake each other.
+const PATH_SHARES: [u32; 3] = [2, 8, 16];
 
 /// How many of a test's random cases search for such races, as one in so many.
 struct Odds {
@@ -111,15 +111,14 @@ fn add_breakpoints(
 ) {
     let seed = rng.below(1 << 16) as u32;
     // PCT never lets time pass, so a server's other request would seldom be there.
-    let pct_in_four = if service.is_solo { 3 } else { 1 };
+    let pct_in_six = if service.is_solo { 4 } else { 1 };
 
-    let picker = if rng.below(4) < pct_in_four {
+    let picker = if rng.below(6) < pct_in_six {
         Picker::Pct { seed, depth: pick(rng, &DEPTHS), steps: pick(rng, &HIT_COUNTS) }
-    } else if service.is_solo {
-        Picker::Paths { seed, one_in: pick(rng, &FEW_PATHS_ONE_IN), delay_us: USUAL_DELAY_US }
     } else {
-        let delay_us = pick(rng, &[USUAL_DELAY_US, LONG_DELAY_US, REQUEST_DELAY_US]);
-        Picker::Paths { seed, one_in: pick(rng, &MANY_PATHS_ONE_IN), delay_us }
+        let delays = [USUAL_DELAY_US, LONG_DELAY_US, REQUEST_DELAY_US, REQUEST_DELAY_US];
+        let delay_us = if service.is_solo { USUAL_DELAY_US } else { pick(rng, &delays) };
+        Picker::Paths { seed, share: pick(rng, &PATH_SHARES), delay_us }
     };
 
     // Other preemptions would spoil PCT's odds, and the shrinker would have to remove them.

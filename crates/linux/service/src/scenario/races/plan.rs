@@ -11,10 +11,10 @@
 
 use super::{USUAL_DELAY_US, listed_breakpoints};
 use crate::scenario::config::{Preemption, Settings};
+use crate::scenario::timing::FAULT_PERIOD;
 use crate::scenario::{Service, ServiceCase};
 use serde::{Deserialize, Serialize};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 use world::Seed;
 
 /// The seed of the plan's first case. The seeds of the others follow it.
@@ -172,12 +172,14 @@ pub(crate) fn run_seed(seed: Seed) -> Option<Seed> {
 }
 
 fn case_with(service: &Service, position: usize, schedule: &[Preemption]) -> ServiceCase {
-    let heal_at = service.script_length.unwrap_or(Duration::ZERO);
-    let mut case = service.calm_case(Vec::new(), heal_at);
+    let mut case = service.calm_case(Vec::new(), FAULT_PERIOD);
     case.seed = Seed(FIRST_SEED + position as u64);
-    case.end_at = heal_at + service.finish_timeout();
+    case.end_at = case.heal_at + service.finish_timeout();
+    case.clients.count = 1;
 
     Settings::update(&mut case.nodes, |settings| {
+        // A test that is its own client shares no start, and has no system to recover.
+        (settings.start, settings.extra_wait_s, settings.watch_s) = (None, None, None);
         settings.solo = true;
         settings.call_time_ns = Some(CALL_TIME_NS);
     });
