@@ -278,8 +278,8 @@ failing_races() {
 }
 
 # Usage: ci/check races [CASES]
-# Within this many cases, by default 300, three of the races of tests/systems/races/published must be
-# found, and none in the fixed releases. The race in Go gets twice as many.
+# Within this many cases, by default 300, all races of tests/systems/races/published must be found,
+# most of those in `unseen`, and none in their fixed releases. The race in Go gets twice as many.
 check_races() {
   local tribunal=$target/debug/tribunal cases=${1:-300}
   provision apt-get install golang jq
@@ -290,14 +290,20 @@ check_races() {
   cp -R tests/systems/races "$work"
   export CARGO_TARGET_DIR=$target/races
 
-  cd "$work/races/published" || return
-  failing_races "$tribunal" "$cases" >"$work/found"
-  cat "$work/found"
-  [ "$(wc -l <"$work/found")" -ge 3 ] || fail 'fewer than three races were found'
+  # The races must be found in cargo's default profile.
+  unset CARGO_PROFILE_DEV_OPT_LEVEL
+  local package
+  local -A needed=([published]=7 [unseen]=3)
+  for package in published unseen; do
+    cd "$work/races/$package" || return
+    failing_races "$tribunal" "$cases" >"$work/found"
+    cat "$work/found"
+    [ "$(wc -l <"$work/found")" -ge "${needed[$package]}" ] || fail "too few races of $package were found"
 
-  sed -i -f fixed.sed Cargo.toml Cargo.lock
-  failing_races "$tribunal" "$cases" >"$work/found"
-  [ ! -s "$work/found" ] || fail "a fixed release fails: $(<"$work/found")"
+    sed -i -f fixed.sed Cargo.toml Cargo.lock
+    failing_races "$tribunal" "$cases" >"$work/found"
+    [ ! -s "$work/found" ] || fail "a fixed release fails: $(<"$work/found")"
+  done
 
   cd "$work/races" || return
   CGO_ENABLED=0 go build counter.go

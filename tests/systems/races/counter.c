@@ -6,6 +6,11 @@
 static volatile int count;
 
 static void *add(void *unused) {
+    /* This instruction has more rounds than a case has steps. */
+    char buffer[1 << 16], *start = buffer;
+    size_t size = sizeof buffer;
+    __asm__ volatile("rep stosb" : "+D"(start), "+c"(size) : "a"(0) : "memory");
+
     for (int round = 0; round < 100; round++) {
         count++;
     }

@@ -1,4 +1,4 @@
-//! Preemptions between two instructions, in the programs of `tests/systems/races`.
+//! Races between threads, and their saved cases, in the programs of `tests/systems/races`.
 
 use super::Project;
 use super::commands::{package, shell};
@@ -35,25 +35,117 @@ fn each_race_shrinks_to_one_preemption_and_sound_code_holds() {
     ]);
 }
 
-#[test]
-#[ignore = "slow"]
-fn a_race_that_moves_is_found_again_and_a_fix_is_reported_as_drift() {
-    let project = package(&source("races.rs"));
-    shell(&project, "TRIBUNAL_SEEDS=64 cargo test racy_counter").exits(101);
-    let replay = "tribunal replay tests/repros/cargo-test/suite/racy_counter/*";
-    shell(&project, &format!("{replay} --once")).exits(1);
+/// Checks that the saved case fails after each of three edits, and passes after the last one. Each
+/// is a text and its replacement. `replay` builds the program, and replays the case.
+fn outlives_edits(project: &Project, file: &str, replay: &str, edits: [[&str; 2]; 4]) {
+    let [harmless @ .., [bug, fix]] = edits;
+    for [old, new] in harmless {
+        project.edit(file, old, new);
+        shell(project, replay).exits(1);
+    }
 
-    let load = "let old = count.load(SeqCst);";
-    project.edit("tests/suite.rs", load, &format!("count.fetch_add(0, SeqCst); {load}"));
-    shell(&project, replay).exits(1);
-
-    project.edit("tests/suite.rs", "store(old + 1", "fetch_add(1 + old * 0");
-    shell(&project, replay).exits(2).mentions(&["instruction"]);
+    project.edit(file, bug, fix);
+    shell(project, replay).exits(0).mentions(&["similar cases did not have this failure"]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_race_on_plain_memory_is_found_in_c() {
+fn a_saved_race_in_rust_outlives_edits() {
+    let project = package(&source("races.rs"));
+    shell(&project, "cargo test racy_counter").exits(101);
+
+    let replay = "tribunal replay tests/repros/cargo-test/suite/racy_counter/*";
+    let load = "let old = count.load(SeqCst);";
+    let edits = [
+        [load, &format!("println!(); std::thread::yield_now(); {load}")],
+        [load, &format!("count.load(SeqCst); count.fetch_add(0, SeqCst); {load}")],
+        ["let work = &work;", "let work = &work; std::thread::spawn(|| ()).join().unwrap();"],
+        ["store(old + 1", "fetch_add(1 + old * 0"],
+    ];
+    outlives_edits(&project, "tests/suite.rs", replay, edits);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_saved_race_in_c_names_its_line_and_outlives_edits() {
+    let project = Project::empty().with("locks.c", source("locks.c"));
+    let build = "cc -g -pthread locks.c -o locks";
+    let place = line_of("locks.c", "locks.c", "the window");
+    let failed = shell(&project, &format!("{build} && tribunal test -- ./locks")).exits(1);
+    failed.mentions(&["1 preemption ", &format!("{place} in add")]);
+
+    let case = "tests/repros/*/*/*.toml";
+    let debug = format!("tribunal debug {case} --debugger true");
+    shell(&project, &debug).exits(0).mentions(&["cannot stop at this case's preemptions"]);
+
+    let clear = "memset(buffer";
+    let edits = [
+        [clear, &format!("puts(\"start\"); fflush(stdout); {clear}")],
+        [clear, &format!("pthread_mutex_lock(&lock); pthread_mutex_unlock(&lock); {clear}")],
+        ["#include <pthread.h>", "#include <pthread.h>\n#define add increase"],
+        ["pthread_mutex_unlock(&lock), pthread_mutex_lock(&lock);", ""],
+    ];
+    outlives_edits(&project, "locks.c", &format!("{build} && tribunal replay {case}"), edits);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_saved_race_in_python_names_its_file_and_outlives_edits() {
+    let project = Project::empty().with("files.py", source("files.py"));
+    let failed = shell(&project, "tribunal test --seeds 100 -- /usr/bin/python3 files.py").exits(1);
+    failed.mentions(&["FAULT preempt thread", " of /tmp/count"]);
+
+    let write = "    COUNT.write_text(COUNT";
+    let edits = [
+        ["import sys", "import json, sys"],
+        [write, &format!("    [COUNT.exists() for _ in range(20)]\n{write}")],
+        ["threads = [", "threading.Thread(target=print).start()\nthreads = ["],
+        [write, "    with LOCK: COUNT.write_text(COUNT"],
+    ];
+    project.edit("files.py", "def add", "LOCK = threading.Lock()\ndef add");
+    outlives_edits(&project, "files.py", "tribunal replay tests/repros/*/*/*.toml", edits);
+}
+
+#[test]
+fn a_pass_says_which_schedules_it_has_tried() {
+    let project = Project::empty().with("locks.c", source("locks.c"));
+    project.edit("locks.c", "pthread_mutex_unlock(&lock), pthread_mutex_lock(&lock);", "");
+
+    let test = "cc -pthread locks.c -o locks && tribunal test --seeds 12";
+    let passed = shell(&project, &format!("{test} -- ./locks")).exits(0);
+    passed.mentions(&["had breakpoints", "meet at 4 places · tried all 5 schedules with up to 1 "]);
+
+    let passed = shell(&project, &format!("{test} --json -- ./locks")).exits(0);
+    passed.mentions(&[r#""exhausted_depth":1"#]);
+}
+
+#[test]
+fn breakpoints_do_not_disturb_forks_faults_or_traps() {
+    let project = Project::empty().with("unusual.c", source("unusual.c"));
+    let line = "cc -pthread unusual.c -o unusual && ./unusual && tribunal test -- ./unusual";
+    shell(&project, line).exits(0).mentions(&["tried all"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn two_requests_race_in_a_server() {
+    let file = r#"
+        faults = "pause"
+        machines.db = { run = "exec $TRIBUNAL_PROJECT/server", ready = 7000 }
+        workload = { run = "exec bash -c 'read -r ok </dev/tcp/db/7000'", clients = 3 }
+    "#;
+    let project = Project::empty().with("tribunal.toml", file).with("server.c", source("server.c"));
+    let line = "cc -g -pthread server.c -o server && tribunal test --first --seeds 200";
+    let place = line_of("server.c", "server.c", "the window");
+    shell(&project, line).exits(1).mentions(&["two connections have one number", &place]);
+
+    project.edit("server.c", "pthread_mutex_unlock(&lock), pthread_mutex_lock(&lock);", "");
+    shell(&project, &line.replace("200", "40")).exits(0).mentions(&["had breakpoints"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_race_on_plain_memory_is_found_in_c_behind_a_repeated_instruction() {
     let project = Project::empty().with("counter.c", source("counter.c"));
     let line = "cc -g -pthread counter.c -o counter && tribunal test --seeds 200 -- ./counter";
     let place = line_of("counter.c", "counter.c", "count++");

@@ -1,12 +1,15 @@
 //! Preemptions between two instructions, in plain tests and in the closures of a trial.
 
 use super::solo::{assert_has, failure};
-use super::{asks, count, counted, named};
+use super::{asks, count, counted, named, repeated};
 use std::hint::spin_loop;
-use std::sync::Mutex;
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::{Arc, Mutex};
 use std::thread;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpListener;
 use tribunal::prelude::Verdict;
 use tribunal::service::Test;
 use tribunal::{Trial, plain};
@@ -34,7 +37,7 @@ fn give_one_seat() {
 fn holds_when_stepped(name: &'static str, function: fn()) {
     let test = Test { faults: "", seeds: 100, ..named(name) };
     let report = plain::report(&test, &plain::options(), function).expect("the test passes");
-    assert_has(&report, &["HOLDS", " between instructions)"]);
+    assert_has(&report, &["HOLDS", " between instructions)", "had breakpoints"]);
 }
 
 #[test]
@@ -57,6 +60,44 @@ fn a_closure_of_a_trial_is_stepped_under_pause() {
         Verdict::Holds
     });
     assert_has(&report, &["two guests have the seat"]);
+}
+
+#[test]
+fn two_workers_of_a_runtime_race_without_an_await() {
+    let name = "service::instructions::two_workers_of_a_runtime_race_without_an_await";
+    let test = Test { faults: "pause", seeds: 1000, shrink: false, ..named(name) };
+    let report = super::failure(&test, async |trial: Trial| {
+        trial.node("server").serve(number_in_two_steps);
+        match repeated(&trial.clients(3, asks, counted).await) {
+            Some(number) => Verdict::violated("test", "repeated", number.to_string()),
+            None => Verdict::Holds,
+        }
+    });
+    assert_has(&report, &["repeated", "the multi-thread runtime"]);
+}
+
+/// Numbers its requests like [`count`], but takes the lock once to read and once to write.
+async fn number_in_two_steps(address: SocketAddr) -> std::io::Result<()> {
+    let (listener, last) = (TcpListener::bind(address).await?, Arc::new(Mutex::new(0)));
+    loop {
+        let ((mut stream, _), last) = (listener.accept().await?, last.clone());
+        tokio::spawn(async move {
+            stream.read_u8().await?;
+            let number = 1 + *last.lock().expect("no task panics");
+            *last.lock().expect("no task panics") = number;
+            stream.write_u32(number).await
+        });
+    }
+}
+
+#[test]
+fn a_static_is_reached_from_the_copy_of_its_instruction() {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let name = "service::instructions::a_static_is_reached_from_the_copy_of_its_instruction";
+    holds_when_stepped(name, || {
+        both(|_| _ = COUNT.fetch_add(3, SeqCst));
+        assert_eq!(COUNT.load(SeqCst), 6);
+    });
 }
 
 #[test]

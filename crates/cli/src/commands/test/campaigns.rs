@@ -221,7 +221,10 @@ impl<'a> Campaigns<'a> {
             (exit::HOLDS, _) => {
                 let depth = searched.json["evidence"]["races"]["plan"]["exhausted_depth"].as_u64();
                 let schedules = depth.filter(|depth| *depth > 0).map(|depth| {
-                    format!(", with the schedules of up to {}", plural(depth as usize, "preemption"))
+                    format!(
+                        ", with the schedules of up to {}",
+                        plural(depth as usize, "preemption")
+                    )
                 });
                 format!("ok ({}{})", plural(cases as usize, "seed"), schedules.unwrap_or_default())
             }

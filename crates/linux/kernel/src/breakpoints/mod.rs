@@ -73,6 +73,8 @@ pub(crate) struct Watched {
     steps: u32,
     /// The rank of each path.
     paths: BTreeMap<u64, u32>,
+    /// The number of paths in each crate.
+    crates: BTreeMap<String, u32>,
     visits: Vec<Visit>,
     /// The number of visits before the last preemption.
     settled: usize,
@@ -89,8 +91,8 @@ impl Watched {
 
         let nth = count(trail.by_place.entry((function.clone(), access)).or_default());
         let round = count(trail.by_path.entry(path).or_default());
-        let next_rank = self.paths.len() as u32 + 1;
-        let rank = *self.paths.entry(path).or_insert(next_rank);
+        let next_rank = || count(self.crates.entry(crate_of(&function).to_owned()).or_default());
+        let rank = *self.paths.entry(path).or_insert_with(next_rank);
         let step = Step { number: count(&mut self.steps), path, rank, round };
         trail.arrival =
             Some(Arrival { place: Place { function, access, nth }, step, word, stops: 0 });
@@ -106,4 +108,10 @@ impl Watched {
         self.stops += 1;
         self.settled = self.visits.len();
     }
+}
+
+/// Returns the first part of a function's path. All functions of C have the same: none.
+fn crate_of(function: &str) -> &str {
+    let path = function.trim_start_matches('<');
+    path.split_once("::").or_else(|| path.split_once('.')).map_or("", |(first, _)| first)
 }

@@ -31,8 +31,8 @@ pub enum Picker {
     Paths {
         /// Decides the paths.
         seed: u32,
-        /// The `n`th path that threads reach is chosen with odds of `share` in `n`, and at most
-        /// one in two. So a program with few paths and one with hundreds need no different rule.
+        /// The `n`th path that threads reach in a crate is chosen with odds of `share` in `n`, and
+        /// at most one in two. So a service's few are not lost among its runtime's hundreds.
         share: u32,
         /// How long a thread is held.
         delay: Duration,
@@ -45,7 +45,7 @@ pub(crate) struct Step {
     /// Its position among the machine's hits, from 1.
     pub(crate) number: u32,
     pub(crate) path: u64,
-    /// The position of that path among all that the machine has reached, from 1.
+    /// The position of that path among those that the machine has reached in its crate, from 1.
     pub(crate) rank: u32,
     /// Its position among its thread's hits with that path, from 1.
     pub(crate) round: u32,

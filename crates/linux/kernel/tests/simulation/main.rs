@@ -10,7 +10,7 @@ mod isolation;
 mod network;
 mod switching;
 
-use kernel::{Config, Halt, Id, Preemption, Schedule, control};
+use kernel::{CallNumber, Config, Halt, Id, Point, Preemption, Schedule, control};
 use std::net::Ipv4Addr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -113,7 +113,7 @@ fn racy_count(seed: u64, schedule: Schedule) -> (u32, Vec<Preemption>) {
         let machine = server();
         control::set_schedule(machine, schedule);
         let count = run_on(machine, count);
-        (count, control::preemptions().into_iter().map(|(_, preemption)| preemption).collect())
+        (count, control::preemptions().into_iter().map(|own| own.preemption).collect())
     });
     result.unwrap()
 }
@@ -172,10 +172,10 @@ fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
             let at = |call| Preemption {
                 incarnation: 0,
                 thread: 0,
-                call,
-                instruction: None,
+                point: Point::Call(CallNumber { children: 0, calls: call }),
                 after: true,
                 delay,
+                successor: None,
             };
             let preemptions = (1..20).map(at).collect();
             control::set_schedule(machine, Schedule { preemptions, ..Schedule::default() });
