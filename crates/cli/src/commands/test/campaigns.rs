@@ -219,13 +219,7 @@ impl<'a> Campaigns<'a> {
         let cases = searched.json["cases"].as_u64().unwrap_or_default();
         let summary = match (code, &searched.verdict) {
             (exit::HOLDS, _) => {
-                let depth = searched.json["evidence"]["races"]["plan"]["exhausted_depth"].as_u64();
-                let schedules = depth.filter(|depth| *depth > 0).map(|depth| {
-                    format!(
-                        ", with the schedules of up to {}",
-                        plural(depth as usize, "preemption")
-                    )
-                });
+                let schedules = describe_plan(&searched.json["evidence"]["races"]["plan"]);
                 format!("ok ({}{})", plural(cases as usize, "seed"), schedules.unwrap_or_default())
             }
             (exit::VIOLATED, Verdict::Violated(anomaly)) => {
@@ -257,6 +251,13 @@ impl<'a> Campaigns<'a> {
         }
         self.results.write_line(&line).and(Ok(ended))
     }
+}
+
+/// Says which depth of its schedules a test has exhausted, given that part of its JSON report.
+fn describe_plan(plan: &serde_json::Value) -> Option<String> {
+    let depth = plan["exhausted_depth"].as_u64().filter(|depth| *depth > 0)?;
+    let left_out = if plan["is_partial"] == true { ", except in long loops" } else { "" };
+    Some(format!(", all schedules with up to {}{left_out}", plural(depth as usize, "preemption")))
 }
 
 impl Ended {

@@ -34,8 +34,6 @@ pub struct Meeting {
 /// What a machine's breakpoints have seen in a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Survey {
-    /// The number of times that threads have passed a site.
-    pub hits: u32,
     /// The number of different sites, each with its callers.
     pub paths: u32,
     /// Whether the budget has run out, so that later hits are missing.
@@ -51,7 +49,6 @@ pub struct Survey {
 impl Watched {
     pub(crate) fn survey(&self, budget: u32) -> Survey {
         let mut survey = Survey {
-            hits: self.visits.len() as u32,
             paths: self.paths.len() as u32,
             is_cut_short: self.spent >= budget,
             has_opaque_code: self.has_opaque_code,

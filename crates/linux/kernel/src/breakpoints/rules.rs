@@ -12,7 +12,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A thread is held in only this many rounds of one path, so that a loop leaves stops for the rest.
-const HELD_ROUNDS: u32 = 6;
+const HELD_ROUNDS: u32 = 16;
+/// The first paths that threads reach in a crate have the full odds. Those of later ones fall with
+/// their rank, so a service's few are not lost among a library's hundreds.
+const FAVORED_PATHS: u32 = 16;
 
 /// A rule for the preemptions at breakpoints.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,9 +34,11 @@ pub enum Picker {
     Paths {
         /// Decides the paths.
         seed: u32,
-        /// The `n`th path that threads reach in a crate is chosen with odds of `share` in `n`, and
-        /// at most one in two. So a service's few are not lost among its runtime's hundreds.
-        share: u32,
+        /// One in this many is chosen.
+        one_in: u32,
+        /// Whether each round of a path is drawn anew. Two holds often undo each other, and every
+        /// request is then another try. Otherwise the failure is easier to shrink.
+        draws_rounds: bool,
         /// How long a thread is held.
         delay: Duration,
     },
@@ -61,12 +66,15 @@ pub(crate) struct Priorities {
 impl Picker {
     /// Returns how long a thread is held before or after a step, if it is.
     pub(crate) fn hold(self, step: Step, after: bool) -> Option<Duration> {
-        let Self::Paths { seed, share, delay } = self else { return None };
-        let mut rng = Rng::new(mix(seed.into(), step.path));
+        let Self::Paths { seed, one_in, draws_rounds, delay } = self else { return None };
+        let round = if draws_rounds { step.round } else { 0 };
+        let mut rng = Rng::at(seed.into(), [step.path, round.into()]);
+
         // A fraction, so that a path stays chosen when shrinking lowers its rank.
         let (fraction, side) = (rng.below(1 << 16), rng.below(2) == 0);
-        let out_of = u64::from(step.rank).max(2 * u64::from(share));
-        let is_chosen = fraction * out_of < u64::from(share) << 16 && side == after;
+        let out_of = u64::from(one_in) * u64::from(step.rank.max(FAVORED_PATHS));
+        let is_chosen =
+            fraction.saturating_mul(out_of) < u64::from(FAVORED_PATHS) << 16 && side == after;
         (is_chosen && step.round <= HELD_ROUNDS).then_some(delay)
     }
 
@@ -158,7 +166,12 @@ mod tests {
 
     #[test]
     fn a_path_is_held_on_one_side_and_in_its_first_rounds() {
-        let picker = Picker::Paths { seed: 7, share: 4, delay: Duration::from_millis(1) };
+        let picker = Picker::Paths {
+            seed: 7,
+            one_in: 2,
+            draws_rounds: false,
+            delay: Duration::from_millis(1),
+        };
         let sides = |path, rank, round| {
             let step = Step { number: 1, path, rank, round };
             [false, true].into_iter().filter_map(|after| picker.hold(step, after)).count()
@@ -167,6 +180,6 @@ mod tests {
 
         assert!((0..1000).all(|path| sides(path, 1, 1) <= 1));
         assert!((0..1000).all(|path| sides(path, 1, HELD_ROUNDS + 1) == 0));
-        assert!((450..550).contains(&chosen(3)) && (70..130).contains(&chosen(40)));
+        assert!((450..550).contains(&chosen(3)) && (70..130).contains(&chosen(5 * FAVORED_PATHS)));
     }
 }

@@ -173,6 +173,8 @@ pub struct ThreadDescription {
     pub text: String,
     /// Whether its stack has a line of the user's code.
     pub is_in_user_code: bool,
+    /// Whether it belongs to a program, and not to this process.
+    pub is_of_program: bool,
 }
 
 /// The threads that a dump describes.
@@ -241,13 +243,19 @@ fn describe(which: Threads) -> Vec<ThreadDescription> {
                 format_stack(&frames)
             ),
             is_in_user_code: frames.iter().any(Frame::is_users),
+            is_of_program: false,
         });
     }
 
     for (id, thread) in kernel.scheduler.threads.iter().enumerate() {
         let text = kernel.describe_task(id).filter(|_| which != Threads::Running);
         let machine = thread.machine;
-        all.extend(text.map(|text| ThreadDescription { machine, text, is_in_user_code: true }));
+        all.extend(text.map(|text| ThreadDescription {
+            machine,
+            text,
+            is_in_user_code: true,
+            is_of_program: true,
+        }));
     }
     all
 }

@@ -11,9 +11,18 @@ use std::path::Path;
 
 const MAX_FRAMES: usize = 24;
 
-/// The beginnings of the names of functions, and the parts of paths, that belong to a language.
-pub(super) const RUNTIME_FUNCTIONS: [&str; 9] =
-    ["core::", "std::", "alloc::", "hashbrown::", "__", "_ZNSt", "runtime.", "sync.", "sync/"];
+/// The beginnings of the names of functions that act for their callers.
+#[rustfmt::skip]
+pub(super) const RUNTIME_FUNCTIONS: [&str; 17] = [
+    "core::", "std::", "alloc::", "hashbrown::",
+    // The wrappers of atomics and locks that tokio uses.
+    "tokio::loom::", "tokio::util::", "lock_api::", "parking_lot",
+    // C and C++.
+    "__", "_ZNSt", "_ZNKSt", "_ZSt", "_ZN9__gnu_cxx", "_ZL20__gthread",
+    // Go.
+    "runtime.", "sync.", "sync/",
+];
+/// The parts of paths that belong to a language.
 const RUNTIME_PATHS: [&str; 6] =
     ["/rustc/", "/rust/library/", "/usr/include/", "/libc.so", "/libstdc++", "/ld-linux"];
 
@@ -65,7 +74,7 @@ impl Symbols {
         })?;
 
         let inlined = source_places(&elf, address).filter(|inlined| !inlined.is_empty());
-        places.extend(inlined.unwrap_or_else(|| Vec::from_iter(symbol_place(&elf, address, path))));
+        places.extend(inlined.unwrap_or_else(|| vec![symbol_place(&elf, address, path)]));
         Tables::of(&elf).layout(address)?.caller(frame, &stack.bytes, stack.sp)
     }
 }
@@ -131,8 +140,13 @@ fn source_places(elf: &Elf<'_>, address: u64) -> Option<Vec<Place>> {
     Some(places)
 }
 
-fn symbol_place(elf: &Elf<'_>, address: u64, path: &str) -> Option<Place> {
+/// Names an address by its symbol, or else by its binary.
+fn symbol_place(elf: &Elf<'_>, address: u64, path: &str) -> Place {
     let mut symbols = elf.symbols().chain(elf.dynamic_symbols());
-    let symbol = symbols.find(|symbol| address.wrapping_sub(symbol.address()) < symbol.size())?;
-    Some(Place { function: demangle(symbol.name_bytes().ok()?), file: path.to_owned(), line: None })
+    let symbol = symbols.find(|symbol| address.wrapping_sub(symbol.address()) < symbol.size());
+    let function = match symbol.and_then(|symbol| symbol.name_bytes().ok()) {
+        Some(name) => demangle(name),
+        None => format!("{}+{address:#x}", path.rsplit('/').next().unwrap_or(path)),
+    };
+    Place { function, file: path.to_owned(), line: None }
 }

@@ -105,6 +105,8 @@ pub enum Fact {
     LongPreemption,
     /// A thread was preempted between two instructions.
     Stepped,
+    /// That was after single steps.
+    SingleStepped,
     /// Threads have passed breakpoints.
     Breakpoints {
         /// The number of different sites, each with its callers.
@@ -306,6 +308,7 @@ impl Fact {
             | Preempted
             | LongPreemption
             | Stepped
+            | SingleStepped
             | Breakpoints { .. }
             | Planned
             | BreakpointsRanOut

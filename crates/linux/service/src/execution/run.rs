@@ -410,10 +410,13 @@ fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
     state.add_stray_writes();
     state.add_assumptions();
     state.trace.preemptions = control::preemptions();
-    let is_between_calls =
-        |own: &control::Preempted| !matches!(own.preemption.point, kernel::Point::Call(_));
-    if state.trace.preemptions.iter().any(is_between_calls) {
-        state.collector.add(Fact::Stepped);
+    for control::Preempted { preemption, .. } in &state.trace.preemptions {
+        let facts: &[Fact] = match preemption.point {
+            kernel::Point::Call(_) => &[],
+            kernel::Point::Site(_) => &[Fact::Stepped],
+            kernel::Point::Instruction(..) => &[Fact::Stepped, Fact::SingleStepped],
+        };
+        facts.iter().for_each(|fact| state.collector.add(fact.clone()));
     }
     state.trace.survey = state.survey();
     state.add_solo_facts();

@@ -33,6 +33,13 @@ impl Campaign<'_> {
         }
 
         lines.extend(plan.filter(|plan| plan.places > 0).map(describe_plan));
+        if !lines.is_empty() {
+            let stepped = plural(self.totals.cases(&Fact::SingleStepped) as usize, "case");
+            lines.push(format!(
+                "  not exercised   races on plain memory and in interpreted code, except by single \
+                 steps in {stepped}"
+            ));
+        }
         lines.extend(self.totals.has(&Fact::OpaqueCode).then(|| {
             "  not exercised   races on the atomics of an executable that can get no breakpoints, \
              as when it has neither symbols nor unwind tables"
@@ -74,7 +81,7 @@ impl Campaign<'_> {
 
 fn describe_plan(Coverage { places, depth, schedules, deeper, is_partial }: Coverage) -> String {
     let tried = match (depth, deeper) {
-        (0, None) => "that is too many to try in order, so only random cases have".to_owned(),
+        (0, None) => "the test is too long to try its schedules in order".to_owned(),
         (0, Some(tried)) => format!("{tried} were tried: more seeds would try the rest"),
         (_, deeper) => {
             let most = plural(depth, "preemption");

@@ -24,10 +24,17 @@ use std::ops::Range;
 use std::sync::Arc;
 use table::Table;
 
-/// The functions whose atomics are trusted: those that start threads, print and panic, and Go's
-/// scheduler. They would multiply the schedules of every test.
-const TRUSTED: [&str; 6] =
-    ["std::thread::", "std::io::stdio::", "std::panicking::", "std::rt::", "runtime.", "runtime/"];
+/// The functions whose atomics are trusted: those that start threads, print and panic, and the
+/// schedulers of Go and tokio. They would have most of the hits of every test.
+const TRUSTED: [&str; 7] = [
+    "std::thread::",
+    "std::io::stdio::",
+    "std::panicking::",
+    "std::rt::",
+    "runtime.",
+    "runtime/",
+    "tokio::runtime::",
+];
 /// The harness's functions that run on the threads of closures.
 const HARNESS: [&str; 6] = [
     "kernel::",

@@ -38,29 +38,32 @@ impl State {
     pub(in crate::execution) fn set_breakpoints(&mut self, call: u32) {
         let mut nodes = self.case.iter().flat_map(|case| &case.nodes);
         let waits = |own: Breakpoints| own.since_call == Some(call);
-        if let Some(node) = nodes.position(|node| node.choices.breakpoints.is_some_and(waits)) {
+        if nodes.any(|node| node.choices.breakpoints.is_some_and(waits)) {
             self.faults.has_set_breakpoints = true;
-            self.set_schedule(NodeId(node as u16));
+            self.set_schedules();
         }
     }
 
-    /// Records what the breakpoints have seen, and returns the places for further preemptions.
+    /// Records what the breakpoints have seen. Returns the places for further preemptions on the
+    /// first machine that has any, which in a plan is the only one.
     pub(in crate::execution) fn survey(&mut self) -> Survey {
         let nodes = self.case.iter().flat_map(|case| &case.nodes).zip(&self.machines);
-        let mut surveys = nodes.filter_map(|(node, machine)| {
+        let surveys = Vec::from_iter(nodes.filter_map(|(node, machine)| {
             Some(control::survey(machine.id, node.choices.breakpoints?.budget))
-        });
-        let Some(seen) = surveys.next() else { return Survey::default() };
+        }));
 
+        let places = surveys.iter().map(|seen| seen.paths).sum();
+        let is_cut_short = surveys.iter().any(|seen| seen.is_cut_short && seen.paths > 0);
         let is_planned = self.case.iter().any(|case| races::run_seed(case.seed).is_some());
         let facts = [
-            (seen.hits > 0).then_some(Fact::Breakpoints { places: seen.paths }),
+            (places > 0).then_some(Fact::Breakpoints { places }),
             is_planned.then_some(Fact::Planned),
-            seen.is_cut_short.then_some(Fact::BreakpointsRanOut),
-            seen.has_opaque_code.then_some(Fact::OpaqueCode),
+            is_cut_short.then_some(Fact::BreakpointsRanOut),
+            surveys.iter().any(|seen| seen.has_opaque_code).then_some(Fact::OpaqueCode),
         ];
         facts.into_iter().flatten().for_each(|fact| self.collector.add(fact));
 
+        let Some(seen) = surveys.into_iter().next() else { return Survey::default() };
         let preemption = |kernel::Meeting { thread, place, after }| Preemption {
             incarnation: 1,
             thread,
@@ -70,7 +73,8 @@ impl State {
         };
         Survey {
             meetings: seen.meetings.into_iter().map(preemption).collect(),
-            is_partial: seen.is_cut_short || seen.skips_rounds,
+            skips_rounds: seen.skips_rounds,
+            is_cut_short: seen.is_cut_short,
         }
     }
 

@@ -72,9 +72,12 @@ impl From<Picker> for kernel::Picker {
     fn from(picker: Picker) -> Self {
         match picker {
             Picker::Pct { seed, depth, steps } => Self::Pct { seed, depth, steps },
-            Picker::Paths { seed, share, delay_us } => {
-                Self::Paths { seed, share, delay: Duration::from_micros(delay_us.into()) }
-            }
+            Picker::Paths { seed, one_in, draws_rounds, delay_us } => Self::Paths {
+                seed,
+                one_in,
+                draws_rounds,
+                delay: Duration::from_micros(delay_us.into()),
+            },
         }
     }
 }

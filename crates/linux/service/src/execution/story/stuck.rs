@@ -60,7 +60,9 @@ impl SharedRun {
                 text += &state.explain_missing_tasks(machine);
             }
         }
-        text + &watch.err().map(explain_unwatched).unwrap_or_default()
+        // A program's threads are in another process, which this build says nothing about.
+        let has_closures = threads.iter().any(|thread| !thread.is_of_program);
+        text + &watch.err().filter(|_| has_closures).map(explain_unwatched).unwrap_or_default()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::is_default;
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// A preemption of a thread: at one of its system calls, after an instruction that follows one, or
 /// at an access to an atomic.
@@ -64,6 +65,16 @@ pub(crate) enum Access {
     Update,
 }
 
+impl fmt::Display for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Load => "a load",
+            Self::Store => "a store",
+            Self::Update => "an update",
+        })
+    }
+}
+
 /// What a run knows about the place of a preemption.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Surroundings<'a> {
@@ -89,22 +100,20 @@ impl Preemption {
             (us, _) => format!("for {us} µs"),
         };
 
-        let function = self.atomic.as_ref().map(|place| format!("in {}", place.function));
-        let code = surroundings.code.or(function.as_deref());
-        let code = code.map(|code| format!(" {code},")).unwrap_or_default();
-        format!("preempt thread {} {length}{code} {}", self.thread, self.moment(surroundings))
+        let start = format!("preempt thread {} {length}", self.thread);
+        let side = if self.after { "after" } else { "before" };
+        match (&self.atomic, surroundings.code) {
+            (Some(Place { access, .. }), Some(code)) => format!("{start} {side} {access} {code}"),
+            (Some(Place { access, function, .. }), None) => {
+                format!("{start} {side} {access} in {function}")
+            }
+            (None, Some(code)) => format!("{start} {code}, {}", self.moment(side, surroundings)),
+            (None, None) => format!("{start} {}", self.moment(side, surroundings)),
+        }
     }
 
-    fn moment(&self, Surroundings { call, target, .. }: Surroundings<'_>) -> String {
-        let side = if self.after { "after" } else { "before" };
-        if let Some(Place { access, .. }) = self.atomic {
-            return match access {
-                Access::Load => format!("{side} an atomic load"),
-                Access::Store => format!("{side} an atomic store"),
-                Access::Update => format!("{side} an atomic update or a lock"),
-            };
-        }
-
+    /// Describes its system call, and the instruction after that.
+    fn moment(&self, side: &str, Surroundings { call, target, .. }: Surroundings<'_>) -> String {
         let target = target.map(|target| format!(" of {target}")).unwrap_or_default();
         let since = match self.children {
             0 => String::new(),

@@ -22,7 +22,7 @@ pub(crate) struct Breakpoints {
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Picker {
     Pct { seed: u32, depth: u32, steps: u32 },
-    Paths { seed: u32, share: u32, delay_us: u32 },
+    Paths { seed: u32, one_in: u32, draws_rounds: bool, delay_us: u32 },
 }
 
 /// See [`kernel::Stepping`].

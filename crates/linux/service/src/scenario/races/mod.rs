@@ -18,7 +18,7 @@ use world::FaultKind;
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"stepping");
 
-/// The most hits of a case, which take up to 0.1 s. That is about ten requests to a server on tokio.
+/// The most hits of a machine in a case, which take up to 0.1 s.
 pub(crate) const HITS: u32 = 3000;
 /// The most single steps of a case, which take about 0.2 s.
 const STEPS: u32 = 24_000;
@@ -37,9 +37,8 @@ const DEPTHS: [u32; 4] = [2, 2, 3, 3];
 /// Guesses at the number of hits, within which PCT places its points. One that is up to three times
 /// too large costs at most that factor for each point.
 const HIT_COUNTS: [u32; 6] = [10, 30, 30, 100, 300, HITS];
-/// The shares of paths that hold their threads. A large one reaches further into a runtime's
-/// hundreds, and a small one lets threads overtake each other.
-const PATH_SHARES: [u32; 3] = [2, 8, 16];
+/// The odds of a hold at a path. A handler has about ten, and one hold among them is ideal.
+const HOLDS_ONE_IN: [u32; 3] = [3, 6, 10];
 
 /// How many of a test's random cases search for such races, as one in so many.
 struct Odds {
@@ -56,9 +55,9 @@ impl Odds {
             (true, true) => Self { breakpoints: 4, stepping: 5 },
             (true, false) => Self { breakpoints: 3, stepping: 12 },
             (false, true) => Self { breakpoints: 4, stepping: 16 },
-            // A runtime's workers are nearly always rivals, so such a case uses its whole budget.
+            // A runtime's workers are nearly always rivals, so stepping uses its whole budget.
             (false, false) if Settings::of(&case.nodes).multi_thread => {
-                Self { breakpoints: 8, stepping: 120 }
+                Self { breakpoints: 3, stepping: 120 }
             }
             (false, false) => Self { breakpoints: 8, stepping: 24 },
         }
@@ -76,19 +75,24 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
         return;
     }
 
-    let (node, odds) = (pick(rng, &nodes), Odds::of(case, service));
-    // The scheduler makes its own calls, and must have the whole of its share of cases.
-    let has_own_calls = service.is_solo || !explorer::is_scheduled(case.seed);
-    if has_own_calls && rng.below(odds.breakpoints) == 0 {
-        let since_call = bring_calls_together(case, rng);
-        add_breakpoints(&mut case.nodes[node].choices, since_call, service, rng);
+    let odds = Odds::of(case, service);
+    let is_scheduled = explorer::is_scheduled(case.seed) && !service.is_solo;
+    // A program's few scheduled cases are needed for their faults.
+    if !(is_scheduled && service.runs_programs) && rng.below(odds.breakpoints) == 0 {
+        // The scheduler may replace the calls by its own.
+        let since_call = bring_calls_together(case, rng).filter(|_| !is_scheduled);
+        for node in nodes {
+            add_breakpoints(&mut case.nodes[node].choices, since_call, service, rng);
+        }
     } else if rng.below(odds.stepping) == 0 {
-        add_stepping(&mut case.nodes[node].choices, service, rng);
+        add_stepping(&mut case.nodes[pick(rng, &nodes)].choices, service, rng);
     }
 }
 
-/// Makes calls start together, and returns the first of one such group.
+/// Makes calls start and arrive together, and returns the first of one such group.
 fn bring_calls_together(case: &mut ServiceCase, rng: &mut Rng) -> Option<u32> {
+    // A runtime often notices no further request while one of its workers is held.
+    case.network.slowest = case.network.fastest;
     variations::make_bursts(case);
 
     let early = Vec::from_iter(case.calls.iter().filter(|call| call.at < case.heal_at));
@@ -118,7 +122,8 @@ fn add_breakpoints(
     } else {
         let delays = [USUAL_DELAY_US, LONG_DELAY_US, REQUEST_DELAY_US, REQUEST_DELAY_US];
         let delay_us = if service.is_solo { USUAL_DELAY_US } else { pick(rng, &delays) };
-        Picker::Paths { seed, share: pick(rng, &PATH_SHARES), delay_us }
+        let draws_rounds = rng.below(3) > 0;
+        Picker::Paths { seed, one_in: pick(rng, &HOLDS_ONE_IN), draws_rounds, delay_us }
     };
 
     // Other preemptions would spoil PCT's odds, and the shrinker would have to remove them.

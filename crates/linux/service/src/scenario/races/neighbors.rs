@@ -3,9 +3,9 @@
 //! The edit may only have moved the race. So the preemptions first move a little, and are then
 //! replaced by those of the test's plan and of random rules.
 
-use super::{KEY, add_breakpoints, add_stepping};
+use super::{KEY, LONG_DELAY_US, SPARSE, USUAL_DELAY_US, add_breakpoints, add_stepping};
 use crate::kinds::pick;
-use crate::scenario::config::{Choices, Config, Preemption};
+use crate::scenario::config::{Choices, Config, Preemption, Stops};
 use crate::scenario::{Service, ServiceCase};
 use explorer::subject::MAX_NEIGHBORS;
 use node::{Rng, mix};
@@ -34,8 +34,7 @@ pub(in crate::scenario) fn neighbors(case: &ServiceCase, service: &Service) -> [
     }
 
     let choices = || case.nodes.iter().map(|node| &node.choices);
-    let is_between_calls = choices().any(|own| is_stepped(own) || own.breakpoints.is_some());
-    let plan = service.plan.as_ref().filter(|_| is_between_calls);
+    let plan = service.plan.as_ref().filter(|_| choices().any(is_at_atomics));
     let planned = (1..MAX_NEIGHBORS / 2).map_while(|position| plan?.case_at(service, position));
     let planned = planned.map(|case| ("threads are preempted at other atomics".to_owned(), case));
 
@@ -46,8 +45,18 @@ pub(in crate::scenario) fn neighbors(case: &ServiceCase, service: &Service) -> [
     ]
 }
 
-fn is_stepped(choices: &Choices) -> bool {
-    choices.stepping.is_some() || choices.preempt.iter().any(|own| own.instruction.is_some())
+/// Returns whether a machine has breakpoints, or an older case's steps to an atomic instruction.
+fn is_at_atomics(choices: &Choices) -> bool {
+    choices.breakpoints.is_some()
+        || choices.stepping.is_some_and(|own| !matches!(own.stops, Stops::Anywhere(_)))
+        || choices.preempt.iter().any(|own| own.instruction.is_some_and(|at| at.atomic.is_some()))
+}
+
+/// Returns the length of a machine's stops after single steps, if it has any.
+fn stepped_delay_us(choices: &Choices) -> Option<u32> {
+    let listed = choices.preempt.iter().filter(|own| own.instruction.is_some());
+    let listed = listed.map(|own| own.delay_us as u32).max();
+    listed.or(choices.stepping.map(|stepping| stepping.delay_us))
 }
 
 /// Moves each preemption by a number of its own events.
@@ -76,11 +85,15 @@ fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
         let old = choices.clone();
         choices.stop_preempting();
 
-        // An older case has stepped to its atomics, which breakpoints now find.
-        if is_stepped(&old) && number.is_multiple_of(2) {
-            add_stepping(choices, service, rng);
-        } else if is_stepped(&old) || old.breakpoints.is_some() {
+        if is_at_atomics(&old) {
             add_breakpoints(choices, old.breakpoints.and_then(|old| old.since_call), service, rng);
+        } else if let Some(delay_us) = stepped_delay_us(&old) {
+            add_stepping(choices, service, rng);
+            // Only long and sparse stops switch the threads of an interpreter.
+            if let Some(stepping) = choices.stepping.as_mut().filter(|_| delay_us >= LONG_DELAY_US)
+            {
+                (stepping.stops, stepping.delay_us) = (Stops::Anywhere(SPARSE), delay_us);
+            }
         } else {
             is_at_calls = true;
             choices.preempt_one_in = Some(pick(rng, &RATES));
@@ -97,7 +110,7 @@ fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
 
 /// Adds long preemptions, if the old ones were long.
 fn add_load(choices: &mut Choices, old: &Choices, service: &Service) {
-    let is_long = |own: &Preemption| own.delay_us > super::USUAL_DELAY_US.into();
+    let is_long = |own: &Preemption| own.delay_us > USUAL_DELAY_US.into();
     let has_long = old.preempt.iter().any(is_long);
     choices.slow = old.slow || has_long && !service.is_solo;
     choices.long_preemption_period = old.long_preemption_period;

@@ -23,7 +23,8 @@ const MAX_CASES: usize = 1 << 20;
 
 /// The most preemptions of a schedule.
 const MAX_DEPTH: usize = 3;
-/// A test whose first run has more meetings is not short. Its plan would never get past its start.
+/// A test is not short if its first run has more meetings, or uses up its hits. Its plan would
+/// never get past its start.
 const MAX_MEETINGS: usize = 200;
 /// While the plan lasts, all cases but the first of so many are from it.
 const PERIOD: u64 = 3;
@@ -35,8 +36,10 @@ const CALL_TIME_NS: u32 = 2000;
 pub(crate) struct Survey {
     /// The preemptions that could follow the run's own, and would change its order.
     pub(crate) meetings: Vec<Preemption>,
-    /// Whether it has more, in later rounds of loops or beyond the budget.
-    pub(crate) is_partial: bool,
+    /// Whether it has more, in later rounds of loops.
+    pub(crate) skips_rounds: bool,
+    /// Whether the budget of hits has run out.
+    pub(crate) is_cut_short: bool,
 }
 
 /// How far a campaign has come.
@@ -82,12 +85,12 @@ impl Tree {
                 _ => return,
             };
 
-            let Survey { meetings, is_partial } = survey(&parent);
+            let Survey { meetings, skips_rounds, is_cut_short } = survey(&parent);
             self.surveyed += 1;
-            self.is_partial |= is_partial;
+            self.is_partial |= skips_rounds || is_cut_short;
             if parent.is_empty() {
                 self.places = meetings.len();
-                if !(1..=MAX_MEETINGS).contains(&self.places) {
+                if is_cut_short || !(1..=MAX_MEETINGS).contains(&self.places) {
                     return;
                 }
                 self.schedules.push(Vec::new());
@@ -203,7 +206,7 @@ mod tests {
         tree.grow(position, |schedule| {
             let first = schedule.last().map_or(0, |last| last.call + 1);
             let meetings = (first..places).map(|call| Preemption { call, ..Default::default() });
-            Survey { meetings: meetings.collect(), is_partial: false }
+            Survey { meetings: meetings.collect(), ..Survey::default() }
         });
         tree
     }
