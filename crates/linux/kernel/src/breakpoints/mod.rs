@@ -67,6 +67,8 @@ pub(crate) struct Watched {
     /// The part of the budget that has been used.
     pub(crate) spent: u32,
     pub(crate) stops: u32,
+    /// When its last random hold ends.
+    pub(crate) held_until: u64,
     /// Whether the functions of an executable are unknown.
     pub(crate) has_opaque_code: bool,
     pub(crate) priorities: Priorities,

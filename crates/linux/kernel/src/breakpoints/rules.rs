@@ -7,7 +7,7 @@
 //!   Burckhardt and Olynyk, OSDI 2010). A server's runtime makes most of its steps, but its own
 //!   race is in one path among a few hundred. The delay also lets another request arrive.
 
-use node::{Rng, mix};
+use node::Rng;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -36,8 +36,8 @@ pub enum Picker {
         seed: u32,
         /// One in this many is chosen.
         one_in: u32,
-        /// Whether each round of a path is drawn anew. Two holds often undo each other, and every
-        /// request is then another try. Otherwise the failure is easier to shrink.
+        /// Whether each round of a path is drawn anew, so that every request is another try. Only
+        /// one thread is then held at a time, because two holds often undo each other.
         draws_rounds: bool,
         /// How long a thread is held.
         delay: Duration,
@@ -65,7 +65,7 @@ pub(crate) struct Priorities {
 
 impl Picker {
     /// Returns how long a thread is held before or after a step, if it is.
-    pub(crate) fn hold(self, step: Step, after: bool) -> Option<Duration> {
+    pub(crate) fn hold(self, step: Step, after: bool, holds_another: bool) -> Option<Duration> {
         let Self::Paths { seed, one_in, draws_rounds, delay } = self else { return None };
         let round = if draws_rounds { step.round } else { 0 };
         let mut rng = Rng::at(seed.into(), [step.path, round.into()]);
@@ -75,7 +75,8 @@ impl Picker {
         let out_of = u64::from(one_in) * u64::from(step.rank.max(FAVORED_PATHS));
         let is_chosen =
             fraction.saturating_mul(out_of) < u64::from(FAVORED_PATHS) << 16 && side == after;
-        (is_chosen && step.round <= HELD_ROUNDS).then_some(delay)
+        let may_hold = step.round <= HELD_ROUNDS && !(draws_rounds && holds_another);
+        (is_chosen && may_hold).then_some(delay)
     }
 
     /// Returns the priority to which a thread drops before or after a step, if that is one of PCT's
@@ -174,7 +175,7 @@ mod tests {
         };
         let sides = |path, rank, round| {
             let step = Step { number: 1, path, rank, round };
-            [false, true].into_iter().filter_map(|after| picker.hold(step, after)).count()
+            [false, true].into_iter().filter_map(|after| picker.hold(step, after, false)).count()
         };
         let chosen = |rank| (0..1000).map(|path| sides(path, rank, 1)).sum::<usize>();
 

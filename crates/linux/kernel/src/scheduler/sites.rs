@@ -10,6 +10,7 @@ use crate::machine::{Point, Preemption};
 use crate::os::code::Hit;
 use crate::state::Kernel;
 use std::time::Duration;
+use world::parts::nanos;
 
 /// The most random preemptions at a machine's sites in a run. A correct test may have timeouts.
 const MAX_STOPS: u32 = 100;
@@ -102,7 +103,9 @@ impl Kernel {
         let is_first_look = after || stops == 0;
         let watched = &mut self.machines[machine.0].watched;
 
-        if let Some(delay) = picker.hold(step, after).filter(|_| is_first_look) {
+        let hold = picker.hold(step, after, self.now < watched.held_until);
+        if let Some(delay) = hold.filter(|_| is_first_look) {
+            watched.held_until = self.now.saturating_add(nanos(delay));
             return Some(self.preemption(id, Point::Site(place), after, delay));
         }
 
