@@ -140,6 +140,7 @@ fn two_requests_race_in_a_server() {
     shell(&project, line).exits(1).mentions(&["two connections have one number", &place]);
 
     project.edit("server.c", "pthread_mutex_unlock(&lock), pthread_mutex_lock(&lock);", "");
+    fs::remove_dir_all(project.path("tests")).expect("the saved case");
     shell(&project, &line.replace("200", "40")).exits(0).mentions(&["had breakpoints"]);
 }
 

@@ -102,7 +102,7 @@ fn lose_an_update() {
 fn a_race_is_shrunk_and_saved() {
     let name = "service::solo::a_race_is_shrunk_and_saved";
     let report = failure(name, "", lose_an_update);
-    assert_has(&report, &["VIOLATED", "TRIBUNAL_SEED=", "clock_gettime (call", "  saved "]);
+    assert_has(&report, &["VIOLATED", "TRIBUNAL_SEED=", "FAULT preempt thread", "  saved "]);
 }
 
 #[test]

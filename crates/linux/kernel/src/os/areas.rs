@@ -64,6 +64,8 @@ fn parse(line: &str) -> Option<Area> {
             let (inode, offset) = (inode.parse().ok()?, hex(offset)? as u64);
             Sharing::Memory { inode, offset, is_shared: mode.contains('s') }
         }
+        // All forks are meant to share that, and it changes no run.
+        _ if hex(start) == super::code::cache_address() => Sharing::Private,
         _ if !mode.contains('s') => Sharing::Private,
         // A simulation never writes to a file of the host.
         _ if !path.ends_with("(deleted)") && !mode.contains('w') => Sharing::Private,

@@ -34,10 +34,12 @@ impl Campaign<'_> {
 
         lines.extend(plan.filter(|plan| plan.places > 0).map(describe_plan));
         if !lines.is_empty() {
-            let stepped = plural(self.totals.cases(&Fact::SingleStepped) as usize, "case");
+            let except = match self.totals.cases(&Fact::SingleStepped) as usize {
+                0 => String::new(),
+                cases => format!(", except by single steps in {}", plural(cases, "case")),
+            };
             lines.push(format!(
-                "  not exercised   races on plain memory and in interpreted code, except by single \
-                 steps in {stepped}"
+                "  not exercised   races on plain memory or in interpreters{except}"
             ));
         }
         lines.extend(self.totals.has(&Fact::OpaqueCode).then(|| {

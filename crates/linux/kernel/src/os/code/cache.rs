@@ -47,13 +47,18 @@ pub(crate) fn prepare() {
     });
 }
 
+/// Returns where the memory is mapped.
+pub(in crate::os) fn address() -> Option<usize> {
+    *SHARED.get()?
+}
+
 /// Returns the table of a file with these bytes. The calling thread's system calls must be real.
 pub(super) fn get_or_make(
     file: &File,
     bytes: &[u8],
     make: impl FnOnce() -> Vec<u8>,
 ) -> Option<&'static [u8]> {
-    let (shared, key) = (Shared((*SHARED.get()?)?), key(file, bytes)?);
+    let (shared, key) = (Shared(address()?), key(file, bytes)?);
     if shared.find(key).is_none() {
         in_helper(|| shared.add(key, &make()));
     }

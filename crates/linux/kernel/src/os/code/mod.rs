@@ -7,6 +7,7 @@ mod cache;
 mod scan;
 mod table;
 
+pub(super) use cache::address as cache_address;
 pub(crate) use cache::prepare;
 pub use table::Access;
 pub(crate) use table::Site;
@@ -34,6 +35,16 @@ const TRUSTED: [&str; 7] = [
     "runtime.",
     "runtime/",
     "tokio::runtime::",
+];
+/// The functions among all those that call a closure of the code under test. An optimized build
+/// inlines the closure, so they must stand for it.
+const HOSTS: [&str; 6] = [
+    "std::sys::backtrace::__rust_begin_short_backtrace",
+    "std::thread::scoped::scope",
+    "std::thread::local::LocalKey",
+    "tokio::runtime::task::core::Core",
+    "tokio::runtime::blocking::task::BlockingTask",
+    "tokio::runtime::park::CachedParkThread::block_on",
 ];
 /// The harness's functions that run on the threads of closures.
 const HARNESS: [&str; 6] = [
@@ -74,6 +85,7 @@ impl Owner {
     fn role(self, function: &str) -> Role {
         let is_harness = self == Self::Harness && starts_with_any(function, &HARNESS);
         match function {
+            _ if starts_with_any(function, &HOSTS) => Role::Tested,
             _ if is_harness || starts_with_any(function, &TRUSTED) => Role::Trusted,
             _ if starts_with_any(function, &RUNTIME_FUNCTIONS) => Role::Library,
             _ => Role::Tested,
@@ -261,7 +273,8 @@ fn a_function_has_the_role_of_its_crate() {
     assert_eq!(role("<shop::Guard as core::ops::drop::Drop>::drop"), Role::Tested);
     assert_eq!(role("<alloc::sync::Arc<T> as core::clone::Clone>::clone"), Role::Library);
     assert_eq!(role("<&T as core::fmt::Debug>::fmt"), Role::Library);
-    assert_eq!(role("std::thread::scoped::scope"), Role::Trusted);
+    assert_eq!(role("std::thread::scoped::Scope::spawn"), Role::Trusted);
+    assert_eq!(role("std::thread::scoped::scope"), Role::Tested);
     assert_eq!(role("kernel::host::entry::system_call"), Role::Trusted);
     assert_eq!(Owner::Program.role("kernel::schedule"), Role::Tested);
 }
