@@ -75,6 +75,32 @@ pub(crate) fn operands(
     operands.filter_map(move |operand| instruction.virtual_address(operand, 0, value))
 }
 
+/// Carries out a load into the accumulator, as unoptimized Rust makes its atomic ones. Returns
+/// `None` for any other instruction, and for one that would fault.
+pub(crate) fn emulate_load(
+    instruction: &Instruction,
+    memory: &dyn RealMemory,
+    registers: &mut Registers,
+) -> Option<()> {
+    let size = match (instruction.mnemonic(), instruction.op0_register()) {
+        _ if instruction.has_segment_prefix() => return None,
+        (Mnemonic::Mov, Register::AL) => 1,
+        (Mnemonic::Mov, Register::AX) => 2,
+        (Mnemonic::Mov, Register::EAX) => 4,
+        (Mnemonic::Mov, Register::RAX) => 8,
+        _ => return None,
+    };
+
+    // A load of 32 bits clears the upper half, and a shorter one keeps the other bytes.
+    let mut bytes = if size < 4 { registers[RAX].to_le_bytes() } else { [0; 8] };
+    let address = operands(instruction, registers, 0).next()?;
+    memory.read(Addr(address as usize), &mut bytes[..size]).ok()?;
+
+    registers[RAX] = u64::from_le_bytes(bytes);
+    registers[RIP] = instruction.next_ip();
+    Some(())
+}
+
 /// Carries out all but the last round of a repeated `stos` or `movs`, each of which would otherwise
 /// take a single step. This stops early at memory that would fault.
 pub(crate) fn hasten_string(memory: &dyn RealMemory, registers: &mut Registers) {
@@ -138,6 +164,24 @@ mod tests {
         assert_eq!(of(&[0x87, 0x05, 0x10, 0, 0, 0]), [0x516]); // xchg [rip + 16], eax
         assert_eq!(of(&[0x64, 0x8b, 0x01]), [0x9003]); // mov eax, fs:[rcx]
         assert_eq!(of(&[0x48, 0x87, 0xd9]), [0_u64; 0]); // xchg rcx, rbx
+    }
+
+    #[test]
+    fn a_load_changes_the_bytes_that_the_processor_would() {
+        let word = 0x0807_0605_0403_0201_u64;
+        let after = |code: &[u8], address: *const u64| {
+            let mut registers = Registers::default();
+            (registers[RAX], registers[RDI]) = (u64::MAX, address.expose_provenance() as u64);
+            emulate_load(&decode(code, 0), &CheckedMemory, &mut registers)?;
+            assert_eq!(registers[RIP], code.len() as u64);
+            Some(registers[RAX])
+        };
+
+        assert_eq!(after(&[0x8a, 0x07], &word), Some(0xffff_ffff_ffff_ff01)); // mov al, [rdi]
+        assert_eq!(after(&[0x8b, 0x07], &word), Some(0x0403_0201)); // mov eax, [rdi]
+        assert_eq!(after(&[0x48, 0x8b, 0x07], &word), Some(word)); // mov rax, [rdi]
+        assert_eq!(after(&[0x48, 0x89, 0x07], &word), None); // mov [rdi], rax
+        assert_eq!(after(&[0x8b, 0x07], std::ptr::null()), None);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use crate::memory::Addr;
 use crate::os::child::{self, Trap};
 use crate::os::code::{Binary, Code, Mapped, Owner, Site};
 use crate::os::memory::RealMemory as _;
+use crate::os::x86;
 use crate::space::{LINKER, PAGE};
 use crate::state::Kernel;
 use node::Map;
@@ -161,6 +162,14 @@ impl Kernel {
         let space = self.space_of(thread);
         let is_armed = self.programs.patches.spaces.get(&space).is_some_and(|own| own.is_armed);
         let task = self.programs.task(thread);
+
+        // Most hits are loads, and a single step costs more than the hit itself.
+        let registers = task.registers.0.first_chunk_mut().expect("they come first");
+        let instruction = x86::decode(site.code(), site.address);
+        if x86::emulate_load(&instruction, &*task.real, registers).is_some() {
+            return Ok(None);
+        }
+
         let write = |byte| match is_armed {
             true => task.real.write(Addr(site.address as usize), &[byte]).or(unsupported(OWN_CODE)),
             false => Ok(()),

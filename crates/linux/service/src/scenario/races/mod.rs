@@ -52,7 +52,7 @@ impl Odds {
         // A solo test's cases differ in little else. Those of closures are cheap, and their tests
         // have many, so a smaller share is enough.
         match (service.runs_programs, service.is_solo) {
-            (true, true) => Self { breakpoints: 4, stepping: 5 },
+            (true, true) => Self { breakpoints: 4, stepping: 6 },
             (true, false) => Self { breakpoints: 3, stepping: 12 },
             (false, true) => Self { breakpoints: 4, stepping: 16 },
             // A runtime's workers are nearly always rivals, so stepping uses its whole budget.
