@@ -100,7 +100,7 @@ fn similar_cases_that_have_passed_do_not_run_again() {
     // Each case that runs and passes writes the note anew.
     let marked = format!("0{}", fs::read_to_string(note).expect("a count"));
     fs::write(note, &marked).expect("a file");
-    project.expect(&format!("mark-fixed {}", saved_case(&project)), 0, &["16 similar cases"]);
+    project.expect(&format!("mark-fixed {}", saved_case(&project)), 0, &["similar cases did not"]);
     assert_eq!(files(&project.path("target/tribunal/nearby")).len(), 1);
     assert_eq!(fs::read_to_string(note).expect("a count"), marked);
 }

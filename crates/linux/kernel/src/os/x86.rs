@@ -20,6 +20,7 @@ const MAX_LENGTH: usize = 15;
 const PAGE: u64 = 4096;
 
 /// Builds the decoder's tables. After that, nothing in this module allocates.
+#[cfg(target_arch = "x86_64")]
 pub(crate) fn prepare() {
     _ = Decoder::new(64, &[], DecoderOptions::NONE);
 }

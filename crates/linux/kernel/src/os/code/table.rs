@@ -69,6 +69,7 @@ impl Site {
     }
 
     /// Returns the address of the next instruction.
+    #[cfg(target_arch = "x86_64")]
     pub(crate) fn end(&self) -> u64 {
         self.address + u64::from(self.len)
     }
