@@ -293,7 +293,7 @@ check_races() {
   # The races must be found in cargo's default profile.
   unset CARGO_PROFILE_DEV_OPT_LEVEL
   local package
-  local -A needed=([published]=7 [unseen]=3)
+  local -A needed=([published]=7 [unseen]=4)
   for package in published unseen; do
     cd "$work/races/$package" || return
     failing_races "$tribunal" "$cases" >"$work/found"

@@ -3,8 +3,8 @@
 //! A receiver that is dropped while the sender wakes it swaps in `DISCONNECTED`, and waits for the
 //! sender's next state. It takes its own `DISCONNECTED` for that, and frees the channel too early.
 //!
-//! To run this, make it the `main.rs` of a package with oneshot's features `async` and `std`. On two
-//! cores it usually ends within seconds: it panics, or crashes in the poisoned waker.
+//! To run this, make it the `main.rs` of a package with oneshot's features `async` and `std`. On
+//! two cores it usually ends within seconds: it panics, or crashes in the poisoned waker.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::future::{Future, IntoFuture};

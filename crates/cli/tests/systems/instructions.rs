@@ -113,7 +113,7 @@ fn a_pass_says_which_schedules_it_has_tried() {
 
     let test = "cc -pthread locks.c -o locks && tribunal test --seeds 12";
     let passed = shell(&project, &format!("{test} -- ./locks")).exits(0);
-    passed.mentions(&["had breakpoints", "meet at 4 places · tried all 5 schedules with up to 1 "]);
+    passed.mentions(&["had breakpoints", "4 places · tried all 5 schedules with up to 1 "]);
 
     let passed = shell(&project, &format!("{test} --json -- ./locks")).exits(0);
     passed.mentions(&[r#""exhausted_depth":1"#]);

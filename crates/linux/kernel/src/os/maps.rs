@@ -21,7 +21,7 @@ pub(crate) fn map_forever(file: &std::fs::File) -> io::Result<&'static [u8]> {
         return Err(io::Error::last_os_error());
     }
     // SAFETY: the map has `len` readable bytes, and is never removed. They do not change, because
-    // `Image::store` has finished with its file, and linkers replace a binary instead of editing it.
+    // `Image::store` has finished with its file, and linkers replace a binary as a whole.
     Ok(unsafe { std::slice::from_raw_parts(start.cast(), len) })
 }
 

@@ -90,7 +90,7 @@ impl Kernel {
         for (addresses, offset) in maps.lines().filter_map(private_code) {
             let start = addresses.start as usize;
             let library = self.maps_within(start..start + 1).next().map(|map| map.inode);
-            // The loader and the dynamic linker lie above the executable, and were not mapped by it.
+            // Besides the executable, only the dynamic linker and the loader were not mapped.
             let inode = library.or(executable.filter(|_| start < LINKER.start));
             let Some(inode) = inode else { continue };
 

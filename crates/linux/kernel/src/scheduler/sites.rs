@@ -1,4 +1,4 @@
-//! Preempts a thread before or after the site of a breakpoint, where its machine's schedule says so.
+//! Preempts a thread before or after a breakpoint's site, where its machine's schedule says so.
 //!
 //! A program and a closure both take these steps: `reach_site`, `preempt_before_site` until that
 //! returns `false`, `pass_site`, the instruction, and `stop_at_site` if a preemption is due then.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use world::FaultKind;
 
 impl Campaign<'_> {
-    /// Returns the number of cases whose threads have passed breakpoints, and the most places of one.
+    /// Returns how many cases have passed breakpoints, and the most places of one.
     fn breakpoints(&self) -> Option<(u64, u32)> {
         let seen = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
             Fact::Breakpoints { places } => Some((count.cases, *places)),

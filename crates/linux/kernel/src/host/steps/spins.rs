@@ -16,7 +16,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The real time between two interrupts. A check of a thread that computes costs up to half of that.
+/// The real time between two interrupts. A check can take up to half of that.
 pub(in crate::host) const SPIN_CHECK_INTERVAL: Duration = Duration::from_millis(40);
 /// The virtual time for which a spinning thread sleeps, in nanoseconds.
 const SLEEP: u64 = 1_000_000;

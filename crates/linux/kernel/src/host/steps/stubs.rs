@@ -4,7 +4,7 @@
 //! can never be put back for a moment. Instead each site has a *stub*: a copy of its instruction,
 //! followed by a jump to the next.
 //!
-//! A breakpoint is an invalid instruction, and no `int3`, so that a debugger can pass its signal on.
+//! A breakpoint is an invalid instruction, and no `int3`, so that a debugger can pass it on.
 
 use crate::os::code::Site;
 use crate::os::raw;
@@ -46,7 +46,7 @@ static TABLE: Shared = Shared(UnsafeCell::new(Table {
     len: 0,
 }));
 
-/// Builds the stubs, and makes the executable's `code` writable. Returns whether the host allows it.
+/// Builds the stubs, and makes the executable's `code` writable. Returns whether it could.
 ///
 /// # Safety
 /// This may be called only once, and before any other function of this module. The sites must be
