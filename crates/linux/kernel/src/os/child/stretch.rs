@@ -81,17 +81,14 @@ impl Thread {
     ) -> SysResult<Outcome> {
         let steps_left = &self.family.shared().steps_left;
         while let Some(allowance) = stretch.allowance() {
-            match self.opcode(context) {
-                Opcode::Barrier => {
-                    stretch.end_within(0);
-                    break;
-                }
-                Opcode::Repeated if !stretch.counts_rounds => {
-                    if !self.finish_string(context)? {
-                        return Ok(Outcome::Trapped);
-                    }
-                }
-                _ => {}
+            let opcode = self.opcode(context);
+            if opcode == Opcode::Barrier {
+                stretch.end_within(0);
+                break;
+            }
+            let is_one_step = opcode == Opcode::Repeated && !stretch.counts_rounds;
+            if is_one_step && !self.finish_string(context)? {
+                return Ok(Outcome::Trapped);
             }
 
             steps_left.store(allowance, Relaxed);
