@@ -68,7 +68,7 @@
 
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
 pub use service::{Container, Mount};
-pub use service::{DiskModel, Options, Request, Script, keep_connection, sequence};
+pub use service::{DiskModel, MemberChange, Options, Request, Script, keep_connection, sequence};
 
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Engine, Expected, Verdict, signature};
@@ -240,6 +240,9 @@ impl ServiceTest<'_> {
         let listed = (!test.faults.trim().is_empty()).then_some(listed);
         let refuse = |why| Error::Unsupported(format!("{}: {why}", test.name));
         service.set_faults(chosen.or(listed)).map_err(refuse)?;
+        if chosen.is_none() {
+            service.imply_replacements();
+        }
         service.calls = test.calls;
         if test.violated {
             service.expected = Expected::Violated;

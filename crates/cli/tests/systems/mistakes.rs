@@ -38,6 +38,8 @@ fn each_mistake_has_its_line() {
         (7, "servers = 'bd'", "there is no [machines.bd]"),
         (7, "servers = 'db'", "`servers` needs `check`"),
         (7, "servers = 'db'\ncheck = '--checker set'\npace = false", "remove `pace = false`"),
+        (7, "leave = 'true'", "also needs `servers`"),
+        (7, "admin.defrag = 'true'", "also needs `servers`"),
         (6, "run = ''", "expected a command"),
         (6, "run = 'python3 clinet.py'", "there is no clinet.py"),
         (7, "clients = 0", "from 1 to 32"),
@@ -64,4 +66,30 @@ fn each_mistake_has_its_line() {
     Project::empty().expect("test", 74, &["tribunal.toml", "init --programs"]);
     Project::new(FILE).expect("test --faults reorder", 64, &["reorder is not available"]);
     Project::new(FILE).expect("test --faults wipe", 64, &["wipe needs machines with `may_lose"]);
+    Project::new(FILE).expect("test --faults replace", 64, &["needs the command `leave`"]);
+}
+
+#[test]
+fn each_mistake_about_a_cluster_has_its_line() {
+    const CLUSTER: &str = "[machines.db]\nrun = 'sleep 1d'\n[workload]\nservers = 'db'\n";
+    const COMMANDS: &str = "write = 'true'\nread = 'true'\n";
+    const SQL: &str = "[workload.transactions]\nrun = 'true'\nread = '$TRIBUNAL_KEY'\n";
+    const APPEND: &str = "append = '$TRIBUNAL_KEY $TRIBUNAL_VALUE'\n";
+
+    for (line, keys, message) in [
+        (7, format!("{COMMANDS}join = 'true'"), "`join` needs `leave`"),
+        (7, format!("{COMMANDS}digest = 'true'"), "needs several `servers`"),
+        (8, format!("{COMMANDS}[workload.admin]\nleave = 'true'"), "move it above this table"),
+        (8, format!("{COMMANDS}[workload.admin]\n'a b' = 'true'"), "expected a name"),
+        (9, format!("{SQL}{APPEND}isolation = 'serialisable'"), "serializable"),
+        (
+            8,
+            format!("{SQL}append = '$TRIBUNAL_KEY'\nisolation = 'serializable'"),
+            "$TRIBUNAL_VALUE",
+        ),
+        (8, format!("{COMMANDS}{SQL}{APPEND}isolation = 'serializable'"), "keep one"),
+    ] {
+        let place = format!("tribunal.toml:{line}: ");
+        Project::new(&format!("{CLUSTER}{keys}")).expect("test", 65, &[&place, message]);
+    }
 }

@@ -72,7 +72,7 @@ pub use sequence::sequence;
 pub use subject::Trials;
 pub use tokio::runtime::Builder as RuntimeBuilder;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
-pub use workload::Request;
+pub use workload::{MemberChange, Request};
 pub use world::parts::DiskModel;
 
 /// Checks that trials can run on this platform.

@@ -8,7 +8,7 @@ use crate::protocol::{Ran, Shown};
 use crate::scenario::Service;
 use crate::scenario::faults::Effect;
 use crate::scenario::vary::Varied;
-use crate::workload::{Answered, Life, Lines, Workload};
+use crate::workload::{Answered, Change, ChangeKind, Life, Lines, Workload};
 use crate::workload::{LinkAction, MachineAction};
 use checkers::Verdict;
 use explorer::Data;
@@ -136,6 +136,14 @@ impl SharedRun {
     }
 
     pub(crate) fn is_lost(&self, _: NodeId) -> bool {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn on_change(&self, _: NodeId, _: ChangeKind, _: Change) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn has_joined(&self, _: NodeId) -> bool {
         match *self.nothing {}
     }
 

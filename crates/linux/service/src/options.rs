@@ -112,6 +112,12 @@ pub struct Options {
     /// The group of machines that client programs call, if the case tells them which to call.
     #[doc(hidden)]
     pub servers: Option<&'static str>,
+    /// The names of the commands with which an operator acts on those machines.
+    #[doc(hidden)]
+    pub admin: &'static [&'static str],
+    /// Whether the calls are transactions, which show little unless they overlap.
+    #[doc(hidden)]
+    pub has_transactions: bool,
     /// Whether a system's calls can be swept.
     #[doc(hidden)]
     pub has_sweep: bool,

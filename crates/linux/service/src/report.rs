@@ -272,6 +272,7 @@ impl Campaign<'_> {
         lines.extend(self.mask_lines().map(|line| format!("  {line}")));
         lines.extend(details(self.late_line()));
         lines.extend(self.failover_line());
+        lines.extend(self.cluster_lines());
         lines.extend(self.uncounted_lines());
         lines.extend(self.unfamiliar_line());
         if self.has_sagas() {
@@ -345,6 +346,8 @@ impl Campaign<'_> {
         json!({
             "limits": Value::from_iter(limits.chain(self.general_limits())),
             "failovers": { "cases": cases, "longest_ms": longest_ms },
+            "members": self.members_json(),
+            "digests": self.compared_digests(),
             "uncounted": self.uncounted_json(),
             "settings": self.settings_json(),
             "variations": Value::from_iter(self.variations()),

@@ -3,8 +3,8 @@
 use crate::evidence::Fact;
 use crate::execution::SharedRun;
 use crate::scenario::vary::Varied;
+use crate::workload::{ChangeKind, Life, Lines, MemberChange, Request, Task, Workload};
 pub use crate::workload::{Client, Failure};
-use crate::workload::{Life, Lines, Request, Task, Workload};
 use checkers::Verdict;
 use explorer::signature::error_anomaly;
 use history::{Event, History, What};
@@ -350,8 +350,41 @@ impl Machine {
         self.shared.allow_losses(self.id, count);
     }
 
-    /// Returns whether the machine stays down for good, as [`may_lose`](Self::may_lose) allows.
-    /// Waits for such a machine to get ready end at once.
+    /// Says how to remove one of the machines with this one's name from their cluster. Some cases
+    /// then replace a member, with the fault `replace`. Call this before the clients start.
+    ///
+    /// `leave` is called again until it succeeds, so it must be safe to repeat. Each attempt gets
+    /// 30 s. The member may exit from the first attempt on, and is stopped after the last. It stays
+    /// away unless the test also calls [`on_join`](Self::on_join).
+    pub fn on_leave<F, Fut>(&self, leave: F)
+    where
+        F: Fn(MemberChange) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = Result<(), Failure>> + 'static,
+    {
+        let leave = Arc::new(move |change| Box::pin(leave(change)) as Task<_>);
+        self.shared.on_change(self.id, ChangeKind::Leave, leave);
+    }
+
+    /// Says how to add a member that has [left](Self::on_leave). Once `join` has succeeded, the
+    /// machine starts on its initial disk, and [`has_joined`](Self::has_joined) is true.
+    pub fn on_join<F, Fut>(&self, join: F)
+    where
+        F: Fn(MemberChange) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = Result<(), Failure>> + 'static,
+    {
+        let join = Arc::new(move |change| Box::pin(join(change)) as Task<_>);
+        self.shared.on_change(self.id, ChangeKind::Join, join);
+    }
+
+    /// Returns whether the machine has left its cluster and [joined](Self::on_join) it again. Its
+    /// node must then not found a new cluster. A program gets `TRIBUNAL_JOINED=1` instead.
+    #[must_use]
+    pub fn has_joined(&self) -> bool {
+        self.shared.has_joined(self.id)
+    }
+
+    /// Returns whether the machine stays down for good, as [`may_lose`](Self::may_lose) allows, or
+    /// has [left](Self::on_leave). Waits for such a machine to get ready end at once.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.shared.is_lost(self.id)

@@ -57,6 +57,41 @@ pub struct Request {
     pub client: Client,
 }
 
+/// One attempt to remove a member from its cluster or to add it, as
+/// [`Machine::on_leave`](crate::Machine::on_leave) passes it to the test's code.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct MemberChange {
+    /// The address of the machine that leaves or joins.
+    pub member: SocketAddr,
+    /// That machine's position among those with its name, from 0.
+    pub index: usize,
+    /// The member to ask. Each attempt has the next one, so it may simply fail at a follower.
+    pub server: SocketAddr,
+}
+
+/// A function that makes one such attempt.
+pub(crate) type Change = Arc<dyn Fn(MemberChange) -> Task<Result<(), Failure>> + Send + Sync>;
+
+/// The two changes of a replacement.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum ChangeKind {
+    /// A member is removed.
+    Leave,
+    /// It is added again.
+    Join,
+}
+
+impl ChangeKind {
+    /// Returns its key in a `tribunal.toml`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Leave => "leave",
+            Self::Join => "join",
+        }
+    }
+}
+
 pub(crate) type Task<T> = Pin<Box<dyn Future<Output = T>>>;
 
 /// A function that starts one incarnation of a node. Its future returns why the node exited.

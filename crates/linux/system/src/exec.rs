@@ -10,6 +10,7 @@ use crate::config::containers;
 use crate::config::file::{File, Group};
 use crate::{machines, prepared, shell, test};
 use explorer::Verdict;
+use node::NodeId;
 use process_pool::test_program::Exec;
 use service::driver::Driver;
 use service::{Limits, Trial};
@@ -150,11 +151,12 @@ impl Target<'_> {
             _ = &mut workload => {}
         }
 
-        let command = self.command(driver);
         let Some(node) = driver.machines().find(&self.exec.machine) else {
             let why = format!("the case has no machine {}", self.exec.machine);
             return Err(io::Error::new(ErrorKind::InvalidInput, why));
         };
+
+        let command = self.command(driver, node);
 
         // A server that reports an assertion blocks until the report has been read.
         tokio::select! {
@@ -165,13 +167,13 @@ impl Target<'_> {
     }
 
     /// Builds the command, with the environment of the machine's own program.
-    fn command(self, driver: &Driver) -> Command {
+    fn command(self, driver: &Driver, node: NodeId) -> Command {
         let Self { file, place: Place { group, number }, exec, words } = self;
         let mut command = match group.container {
             Some(_) => machines::with_variables(file, group, driver, Command::new(&words[0])),
             None => shell::program(file, &group.env, words[0].as_ref()),
         };
         command.args(&words[1..]).env("PS1", format!("{}$ ", exec.machine));
-        machines::identify(command, &exec.machine, number)
+        machines::identify(command, driver, node, number)
     }
 }

@@ -3,12 +3,12 @@
 mod order;
 
 use crate::assertions::Assertions;
-use crate::config::file::{File, Group, Ready, Restart};
+use crate::config::file::{File, Group, Ready, Restart, Workload};
 use crate::shell;
 use crate::template_files;
 use futures_util::future::join_all;
 use node::NodeId;
-use service::driver::{Driver, LIMIT};
+use service::driver::{Driver, LIMIT, MEMBERS};
 use service::{Machine, Trial};
 use std::cell::Cell;
 use std::process::Command;
@@ -95,6 +95,12 @@ impl<'a> Machines<'a> {
                     }
                 }
                 machine.may_lose(group.may_lose());
+                let may_leave = |workload: &Workload| {
+                    workload.leave.is_some() && workload.servers.as_ref() == Some(name)
+                };
+                if file.workload.iter().any(may_leave) {
+                    driver.members().allow_leaving(id);
+                }
                 group.container.iter().for_each(|container| machine.use_container(container));
                 if is_managed {
                     driver.services().manage(id, group.managed.rules.clone());
@@ -200,7 +206,7 @@ impl<'a> Machines<'a> {
     }
 
     fn identify(&self, member: &Member<'_>, command: Command) -> Command {
-        identify(command, &self.driver.name(member.id), member.number)
+        identify(command, self.driver, member.id, member.number)
     }
 
     async fn prepare(&self, member: &Member<'_>) {
@@ -397,9 +403,15 @@ pub(crate) fn with_variables(
     )
 }
 
-/// Tells a command the name of its machine, and that machine's position in its group.
-pub(crate) fn identify(mut command: Command, name: &str, number: u16) -> Command {
-    command.env("TRIBUNAL_MACHINE", name).env("TRIBUNAL_INDEX", number.to_string());
+/// Tells a command the name of its machine, that machine's position in its group, and the group.
+pub(crate) fn identify(
+    mut command: Command,
+    driver: &Driver,
+    node: NodeId,
+    number: u16,
+) -> Command {
+    command.env("TRIBUNAL_MACHINE", driver.name(node)).env("TRIBUNAL_INDEX", number.to_string());
+    command.envs(driver.members().names(node).map(|names| (MEMBERS, names)));
     command
 }
 

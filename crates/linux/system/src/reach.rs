@@ -33,8 +33,9 @@ const EARLY_CRASH: Faults = Faults::of_service(&[ServiceKind::EarlyCrash]);
 pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
     // The shared kinds hit packets or calls instead of machines, and an upgrade applies only where
     // there is a new version, as a loss of data does only with `may_lose`. So no machine is said
-    // to miss those.
-    let listed = listed.without(SHARED_KINDS.and(DESTRUCTIVE).with(ServiceKind::Upgrade));
+    // to miss those, or a replacement.
+    let declared = DESTRUCTIVE.with(ServiceKind::Upgrade).with(ServiceKind::Replace);
+    let listed = listed.without(SHARED_KINDS.and(declared));
 
     let mut gaps = Vec::new();
     for (name, group) in &file.machines {

@@ -115,6 +115,9 @@ fn options(file: &File) -> Options {
     }
 
     options.servers = replicas::servers(file).map(|name| leak(&name.to_owned()));
+    let admin = file.workload.iter().flat_map(|workload| workload.admin.keys());
+    options.admin = admin.map(|name| leak(name.get_ref())).collect::<Vec<_>>().leak();
+    options.has_transactions = file.workload.iter().any(|workload| workload.transactions.is_some());
 
     // A script has faults of its own.
     let can_wait = |workload: &Workload| {
@@ -307,6 +310,9 @@ impl test_runner::Test for Test {
                 None => file.calls.map_or(40, |calls| calls.0),
             };
             service.faults = chosen.unwrap_or(file.all_faults());
+            if chosen.is_none() {
+                service.imply_replacements();
+            }
             service.gaps = reach::gaps(file, &service, chosen.unwrap_or(file.default_faults()));
         }
         if file.expected != Expected::Holds {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
-use tribunal::service::{Machine, Request};
+use tribunal::service::{Machine, MemberChange, Request};
 use tribunal::{Client, Trial};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -228,4 +228,54 @@ async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
     db.wait_for_port(7000).await;
     assert!(db.is_lost() && !machines[1].is_lost());
     assert_eq!(script.call(&machines[1], Ask(3)).await, Ok(vec![3]));
+}
+
+/// Runs two stores. One that joins copies the other's ids only if it `is_careful`.
+async fn replaces_a_store(trial: Trial, is_careful: bool) {
+    let machines = trial.nodes("db", 2..=2);
+    for (machine, other) in machines.iter().zip(machines.iter().rev()) {
+        let (own, file, peer) = (machine.clone(), machine.folder().join("ids"), other.address());
+        machine.serve(move |address| {
+            let (file, must_copy) = (file.clone(), is_careful && own.has_joined());
+            async move {
+                if must_copy {
+                    save(&file, &request(peer, READ).await?, Bug::None).await?;
+                }
+                store(address, file, Bug::None).await
+            }
+        });
+    }
+
+    // Both stores get an id just before one of them leaves.
+    let addresses = [machines[0].address(), machines[1].address()];
+    let fill = move |change: MemberChange| async move {
+        assert_eq!(change.member, addresses[change.index]);
+        for address in addresses {
+            request(address, 1).await?;
+        }
+        Ok(())
+    };
+    machines[0].on_leave(fill);
+    machines[0].on_join(async |change| Ok(request(change.server, READ).await.map(drop)?));
+
+    let read = async |client: Client, _: Ask| Ok(request(client.server, READ).await?);
+    trial.clients(2, asks, read).await;
+    trial.heal().await;
+
+    for machine in machines.iter().filter(|machine| machine.has_joined()) {
+        tribunal::mark("replaced");
+        machine.wait_for_port(7000).await;
+        let ids = request(machine.address(), READ).await.expect("an answer");
+        assert!(ids.contains(&1), "an id is lost");
+    }
+}
+
+#[tribunal::test(faults = "replace", calls = 8, seeds = 8, expected = "violated")]
+async fn a_member_joins_with_its_initial_disk(trial: Trial) {
+    replaces_a_store(trial, false).await;
+}
+
+#[tribunal::test(faults = "replace", calls = 8, seeds = 24, marks = ["replaced"])]
+async fn a_member_knows_that_it_has_joined(trial: Trial) {
+    replaces_a_store(trial, true).await;
 }

@@ -80,6 +80,19 @@ impl Program {
         Self { streams: vec![stdin, stdout], ..self }
     }
 
+    /// Gives it one descriptor of the calling closure as its standard input.
+    #[must_use]
+    pub fn with_input(self, stdin: i32) -> Self {
+        Self { streams: vec![stdin], ..self }
+    }
+
+    /// Sets one of its environment variables.
+    #[must_use]
+    pub fn with_variable(mut self, name: &str, value: &str) -> Self {
+        self.environment.insert(name.into(), value.into());
+        self
+    }
+
     /// Gives it the standard streams of the real process. Virtual time stands still while it reads.
     #[must_use]
     pub fn attached(self) -> Self {

@@ -136,6 +136,17 @@ pub enum Fact {
     },
     /// The case has had a failover, and its longest took this many milliseconds.
     Failover(u64),
+    /// A member has left its cluster, and has joined it again.
+    Replaced,
+    /// A member has left, and the test has no way for it to join.
+    Removed,
+    /// A change of the members has kept failing after the heal, as this text says.
+    Unreplaced(String),
+    /// At least two servers have printed a digest in the end, or else they have not.
+    Digests {
+        /// Which of the two.
+        are_compared: bool,
+    },
     /// A cluster's command has given an output that did not count as a success.
     Uncounted(UncountedOutput),
     /// Such a command has run so often before the first fault.
@@ -234,6 +245,7 @@ impl Fact {
                 a == b
             }
             (Self::MayWait(_), Self::MayWait(_)) => true,
+            (Self::Unreplaced(_), Self::Unreplaced(_)) => true,
             (Self::Uncounted(a), Self::Uncounted(b)) => a.is_like(b),
             (Self::Lost { group: a, .. }, Self::Lost { group: b, .. }) => a == b,
             (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
@@ -284,6 +296,7 @@ impl Fact {
             | Invariant { name: text, .. }
             | Uncounted(UncountedOutput { example: text, .. })
             | MayWait(text)
+            | Unreplaced(text)
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery
@@ -319,6 +332,9 @@ impl Fact {
             | Varied { .. }
             | Variation(_)
             | Failover(_)
+            | Replaced
+            | Removed
+            | Digests { .. }
             | CalmRuns { .. }
             | Replicates(_)
             | Swept(_) => None,

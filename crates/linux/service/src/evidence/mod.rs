@@ -4,6 +4,7 @@
 //! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
 //! whether the campaign holds, and `recovery` whether a system has recovered.
 
+mod clusters;
 mod facts;
 pub(crate) mod judge;
 pub(crate) mod liveness;

@@ -82,7 +82,9 @@ impl Campaign<'_> {
         reasons.extend(self.nothing_to_lose().map(Reason::from));
         reasons.extend(self.unclear_failures());
         reasons.extend(self.unexplained_outputs());
+        reasons.extend(self.unfinished_changes());
         reasons.extend(self.nothing_checked());
+        reasons.extend(self.uncompared_digests());
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
         reasons.extend(self.unused_disks().map(Reason::from));

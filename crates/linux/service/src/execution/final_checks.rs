@@ -61,7 +61,8 @@ impl SharedRun {
         self.state().close_trace(verdict);
         self.end_scripted_faults();
         self.state().heal_now();
-        self.until(|state| state.faults.healed && state.clients.working == 0).await;
+        let is_calm = |state: &State| state.faults.healed && !state.membership.is_changing();
+        self.until(|state| is_calm(state) && state.clients.working == 0).await;
 
         // A control must show whether its server also answers once the body has ended.
         if is_control {
@@ -200,8 +201,8 @@ impl State {
 
     /// Returns whether the check of recovery waits for nothing more.
     fn has_all_answers(&self) -> bool {
-        // `may_lose` lets a machine stay down, and the clients' own code may need it.
-        let has_lost = self.machines.iter().any(|machine| machine.damage.is_lost);
+        // A machine may stay down or away, and the clients' own code may need it.
+        let has_lost = (0..self.machines.len() as u16).any(|node| self.is_gone(NodeId(node)));
         has_lost || self.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
     }
 

@@ -18,7 +18,7 @@ use crate::options::{NOON, Options};
 use crate::protocol::{Detail, Patience, Ran, Shown};
 use crate::scenario::anchors::Insight;
 use crate::scenario::config::{Rule, Settings};
-use crate::scenario::{FirstRun, Service, starts, sweep, variations, vary};
+use crate::scenario::{FirstRun, Service, roles, starts, sweep, variations, vary};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
@@ -304,6 +304,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         record.drawn = std::mem::take(&mut state.trace.drawn);
         drift = state.missed_service_faults();
         drift.extend(state.case.iter().flat_map(|case| vary::drift(&case.nodes, &state.varied)));
+        drift.extend(state.case.iter().flat_map(|case| roles::drift(case, &state.options)));
         insight = Insight {
             names,
             survey: std::mem::take(&mut state.trace.survey),

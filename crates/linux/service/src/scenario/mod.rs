@@ -84,6 +84,8 @@ pub(crate) struct Group {
     pub(crate) has_io_errors: bool,
     /// How many of its machines may lose their data, or stay down after damage to their disks.
     pub(crate) may_lose: u16,
+    /// Whether the test can make one of its machines leave the others.
+    pub(crate) may_leave: bool,
     /// Whether its machines have a second version.
     pub(crate) has_upgrade: bool,
     /// The time and the number of changes to its disk that a machine needs to get ready for the
@@ -99,6 +101,7 @@ impl Group {
             faults: None,
             has_io_errors: true,
             may_lose: 0,
+            may_leave: false,
             has_upgrade: false,
             first_start: None,
         }

@@ -42,7 +42,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     deal_calls(case, operations, rng);
     timing::vary(case, service);
     if let Some(group) = options.servers {
-        roles::draw(case, group);
+        roles::draw(case, group, options);
     }
 
     let mut late = Vec::new();

@@ -2,41 +2,89 @@
 //!
 //! A call's *role* says whether it changes the system's data or reads it. The program still chooses
 //! the key and the value. A case stores the role as the call's operation, and the server as its
-//! target, so both shrink and replay like those of a Rust test.
+//! target, so both shrink and replay like those of a Rust test. A call may also stand for one of
+//! the test's `admin` commands, which no client sees.
 
 use super::{Name, ServiceCase};
+use crate::kinds::pick;
+use crate::options::Options;
 use explorer::Data;
 use node::{NodeId, Rng, mix};
+use std::time::Duration;
 use world::Call;
 
 /// The salt that makes this module's random choices independent of other uses of a number.
 const KEY: u64 = u64::from_be_bytes(*b"callrole");
 
+/// How long an operator's command may take.
+pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// One in this many calls of a random case is an `admin` command, if the test has any.
+const ADMIN_ONE_IN: u64 = 10;
+/// The start of such a call's operation, before the command's name.
+const ADMIN_PREFIX: &str = "admin ";
+
 /// What a call does to the system's data.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum CallRole {
     /// It changes the data.
     Update,
     /// It only reads.
     Read,
+    /// It runs the `admin` command with this name, which must leave the data as it is.
+    Admin(&'static str),
 }
 
 impl CallRole {
-    pub(crate) const ALL: [Self; 2] = [Self::Update, Self::Read];
+    /// The roles that a client's own operations have.
+    const OF_CLIENTS: [Self; 2] = [Self::Update, Self::Read];
+    /// The mix for transactions. One that updates may read too, and anomalies need several.
+    pub(crate) const OF_TRANSACTIONS: &[Self] =
+        &[Self::Update, Self::Update, Self::Update, Self::Read];
 
-    /// Returns its word in a case and in the plan.
+    /// Returns the roles of a test with these `admin` commands.
+    pub(crate) fn all(admin: &[&'static str]) -> Vec<Self> {
+        Self::OF_CLIENTS.into_iter().chain(admin.iter().copied().map(Self::Admin)).collect()
+    }
+
+    /// Returns its word in the plan, or its command's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Update => "update",
             Self::Read => "read",
+            Self::Admin(name) => name,
+        }
+    }
+
+    /// Returns its operation in a case.
+    pub(crate) fn text(self) -> String {
+        match self {
+            Self::Admin(name) => format!("{ADMIN_PREFIX}{name}"),
+            _ => self.name().to_owned(),
         }
     }
 
     /// Returns the role that an operation of a case stands for, if any.
-    pub(crate) fn of(op: &Data) -> Option<Self> {
+    pub(crate) fn of(op: &Data, admin: &[&'static str]) -> Option<Self> {
         let Data::Text(text) = op else { return None };
-        Self::ALL.into_iter().find(|role| role.name() == text)
+        match admin_name(op) {
+            Some(name) => admin.iter().copied().find(|known| *known == name).map(Self::Admin),
+            None => Self::OF_CLIENTS.into_iter().find(|role| role.name() == text),
+        }
     }
+}
+
+/// Returns the name of the `admin` command that an operation stands for, if any.
+pub(crate) fn admin_name(op: &Data) -> Option<&str> {
+    let Data::Text(text) = op else { return None };
+    text.strip_prefix(ADMIN_PREFIX)
+}
+
+/// Describes the `admin` commands that a saved case runs, and that its test no longer has.
+pub(crate) fn drift(case: &ServiceCase, options: &Options) -> Vec<String> {
+    let names = case.calls.iter().filter_map(|call| admin_name(&call.op));
+    let gone = names.filter(|name| options.servers.is_some() && !options.admin.contains(name));
+    let gone = std::collections::BTreeSet::from_iter(gone);
+    gone.into_iter().map(|name| format!("[workload.admin] no longer has {name:?}")).collect()
 }
 
 /// What a client program is to do for one call.
@@ -58,14 +106,17 @@ pub(crate) fn members<'a>(names: impl Iterator<Item = &'a Name>, group: &str) ->
 ///
 /// The first run has no calls, and those of the sweep have no role. Their assignments follow from
 /// the id alone, so that they are the same in every run.
-pub(crate) fn assignment(id: u32, call: Option<&Call<Data>>, servers: &[NodeId]) -> Assignment {
+pub(crate) fn assignment(
+    id: u32,
+    call: Option<&Call<Data>>,
+    servers: &[NodeId],
+    admin: &[&'static str],
+) -> Assignment {
     let rng = &mut Rng::new(mix(KEY, id.into()));
-    let drawn = Assignment {
-        role: crate::kinds::pick(rng, &CallRole::ALL),
-        server: crate::kinds::pick(rng, servers),
-    };
+    let drawn = Assignment { role: pick(rng, &CallRole::OF_CLIENTS), server: pick(rng, servers) };
 
-    let Some((call, role)) = call.and_then(|call| Some((call, CallRole::of(&call.op)?))) else {
+    let Some((call, role)) = call.and_then(|call| Some((call, CallRole::of(&call.op, admin)?)))
+    else {
         return drawn;
     };
     // The test may have had other machines when its case was saved.
@@ -74,20 +125,24 @@ pub(crate) fn assignment(id: u32, call: Option<&Call<Data>>, servers: &[NodeId])
 }
 
 /// Gives each call of a random case a role and a server.
-pub(super) fn draw(case: &mut ServiceCase, group: &str) {
+pub(super) fn draw(case: &mut ServiceCase, group: &str, options: &Options) {
+    let roles =
+        if options.has_transactions { CallRole::OF_TRANSACTIONS } else { &CallRole::OF_CLIENTS };
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let servers = members(case.nodes.iter().map(|node| &node.name), group);
 
     for call in &mut case.calls {
-        call.op = Data::Text(crate::kinds::pick(rng, &CallRole::ALL).name().to_owned());
-        call.to = crate::kinds::pick(rng, &servers);
+        let is_admin = !options.admin.is_empty() && rng.below(ADMIN_ONE_IN) == 0;
+        let role =
+            if is_admin { CallRole::Admin(pick(rng, options.admin)) } else { pick(rng, roles) };
+        call.op = Data::Text(role.text());
+        call.to = pick(rng, &servers);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     const SERVERS: [NodeId; 2] = [NodeId(3), NodeId(4)];
 
@@ -97,20 +152,26 @@ mod tests {
 
     #[test]
     fn a_call_keeps_its_role_and_its_server() {
-        let assigned = assignment(7, Some(&call("read", 4)), &SERVERS);
+        let assigned = assignment(7, Some(&call("read", 4)), &SERVERS, &[]);
         assert_eq!(assigned, Assignment { role: CallRole::Read, server: NodeId(4) });
     }
 
     #[test]
+    fn an_admin_command_is_found_by_its_name() {
+        let assigned = assignment(7, Some(&call("admin read", 4)), &SERVERS, &["defrag", "read"]);
+        assert_eq!(assigned.role, CallRole::Admin("read"));
+    }
+
+    #[test]
     fn a_call_never_goes_to_another_group() {
-        let assigned = assignment(7, Some(&call("update", 0)), &SERVERS);
+        let assigned = assignment(7, Some(&call("update", 0)), &SERVERS, &[]);
         assert!(assigned.role == CallRole::Update && SERVERS.contains(&assigned.server));
     }
 
     #[test]
     fn calls_without_a_role_get_every_role_on_every_server() {
-        let assigned = Vec::from_iter((0..30).map(|id| assignment(id, None, &SERVERS)));
-        for role in CallRole::ALL {
+        let assigned = Vec::from_iter((0..30).map(|id| assignment(id, None, &SERVERS, &[])));
+        for role in CallRole::OF_CLIENTS {
             assert!(SERVERS.iter().all(|&server| assigned.contains(&Assignment { role, server })));
         }
     }

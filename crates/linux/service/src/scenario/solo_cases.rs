@@ -9,7 +9,7 @@ use super::{Service, ServiceCase};
 use crate::kinds::pick;
 use node::{Rng, mix};
 use std::time::Duration;
-use world::parts::SERVICE_DEFAULT;
+use world::parts::{SERVICE_DEFAULT, ServiceKind};
 use world::{FaultKind, Faults, Network};
 
 /// The name of the machine on which a solo test runs.
@@ -51,6 +51,9 @@ impl Service {
                 "a test without machines can have only the faults pause and delay, not {}",
                 others.list(", ")
             ));
+        }
+        if self.faults.includes(ServiceKind::Replace) && !self.has_leaving_members() {
+            return Err("the fault replace needs machines with `Machine::on_leave`".into());
         }
         Ok(())
     }

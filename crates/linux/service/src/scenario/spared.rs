@@ -3,7 +3,7 @@
 use super::{Group, Service, ServiceCase};
 use crate::kinds::DESTRUCTIVE;
 use node::{NodeId, Rng, mix};
-use world::parts::{AnyKind, STOPPING, SYSTEM_DEFAULT};
+use world::parts::{AnyKind, STOPPING, SYSTEM_DEFAULT, ServiceKind};
 use world::{FaultKind, Faults, Kind};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -41,6 +41,17 @@ impl Service {
         self.groups.iter().any(|group| group.name == name && group.faults == Some(Faults::NONE))
     }
 
+    /// Adds the fault `replace` if members can leave, unless the test has no faults at all.
+    pub fn imply_replacements(&mut self) {
+        if !self.faults.is_empty() && self.has_leaving_members() {
+            self.faults = self.faults.with(ServiceKind::Replace);
+        }
+    }
+
+    pub(super) fn has_leaving_members(&self) -> bool {
+        self.groups.iter().any(|group| group.allows(ServiceKind::Replace))
+    }
+
     /// Returns the kinds of faults that can hit a group's machines.
     pub fn faults_on(&self, name: &str) -> Faults {
         let group = self.groups.iter().find(|group| group.name == name);
@@ -59,6 +70,10 @@ impl Group {
 
     pub(crate) fn allows(&self, kind: impl Into<AnyKind>) -> bool {
         let kind = kind.into();
+        // Saying how a member leaves is as good as listing that fault.
+        if kind == ServiceKind::Replace.into() {
+            return self.may_leave && self.faults != Some(Faults::NONE);
+        }
         self.faults.is_none_or(|own| own.includes(kind))
             && (self.may_lose > 0 || !DESTRUCTIVE.includes(kind))
     }

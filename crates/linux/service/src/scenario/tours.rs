@@ -15,7 +15,7 @@ const RARE_ONE_IN: u64 = 6;
 
 /// Returns whether a tour chooses the victim and the moment of a fault with this effect.
 pub(crate) fn aims(effect: Effect) -> bool {
-    matches!(effect, Effect::StalledSync { .. } | Effect::Wipe)
+    matches!(effect, Effect::StalledSync { .. } | Effect::Wipe | Effect::Replace { .. })
 }
 
 /// Returns whether a case is a tour, if it is scheduled.

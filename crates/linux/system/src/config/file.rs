@@ -2,6 +2,7 @@
 
 use super::compose::{Composed, Managed};
 use super::replicas::Success;
+use super::transactions::Transactions;
 use super::vary::Values;
 use crate::maelstrom::{Kind, Topology};
 use crate::requests::keys::{Canceled, Request, State};
@@ -266,6 +267,14 @@ pub(crate) struct Workload {
     pub(crate) add: Option<Script>,
     pub(crate) read: Option<Script>,
     pub(crate) success: Option<Spanned<Success>>,
+    /// The statements that replace all those.
+    pub(crate) transactions: Option<Transactions>,
+    /// The commands of an operator, by name.
+    #[serde(default)]
+    pub(crate) admin: BTreeMap<Spanned<String>, Script>,
+    pub(crate) leave: Option<Script>,
+    pub(crate) join: Option<Script>,
+    pub(crate) digest: Option<Script>,
     pub(crate) script: Option<Script>,
     pub(crate) r#final: Option<Script>,
     pub(crate) journey: Option<Script>,
@@ -482,6 +491,10 @@ impl File {
         if kinds.includes(ServiceKind::Upgrade) && !has_upgrade {
             return Err("the fault upgrade needs a machine with `upgrade = \"COMMAND\"`".into());
         }
+        let may_leave = self.workload.iter().any(|workload| workload.leave.is_some());
+        if kinds.includes(ServiceKind::Replace) && !may_leave {
+            return Err("the fault replace needs the command `leave` in [workload]".into());
+        }
         let may_lose = self.machines.values().any(|group| group.may_lose() > 0);
         if let Some(kind) = kinds.only(DESTRUCTIVE).all().next().filter(|_| !may_lose) {
             return Err(format!("the fault {kind} needs machines with `may_lose = 1`"));
@@ -518,11 +531,16 @@ impl Workload {
     /// its image.
     pub(crate) fn has_clients(&self) -> bool {
         self.run.is_some()
-            || self.update().is_some()
+            || self.has_commands()
             || self.image.is_some() && self.script.is_none() && !self.has_requests()
     }
 
-    /// Returns the command that changes the data, if commands replace a client program.
+    /// Returns whether commands replace a client program.
+    pub(crate) fn has_commands(&self) -> bool {
+        self.update().is_some() || self.transactions.is_some()
+    }
+
+    /// Returns `write` or `add`.
     pub(crate) fn update(&self) -> Option<&Script> {
         self.write.as_ref().or(self.add.as_ref())
     }

@@ -4,6 +4,7 @@
 //! - `validate`, `mistake`: reads a file, and finds its mistakes
 //! - `compose`: the machines that a Compose file describes
 //! - `containers`: the images of the machines and of the workload
+//! - `replicas`, `transactions`: the keys for clusters and databases
 //! - `secrets`: the values to mask
 //! - `vary`: the variables that differ from case to case
 
@@ -13,5 +14,6 @@ pub(crate) mod file;
 pub(crate) mod mistake;
 pub(crate) mod replicas;
 pub(crate) mod secrets;
+pub(crate) mod transactions;
 pub(crate) mod validate;
 pub(crate) mod vary;

@@ -1,10 +1,13 @@
-//! Checks the keys that describe a replicated system: `servers`, `write`, `add`, `read`,
-//! `success` and `may_lose`.
+//! Checks the keys that describe a replicated system: `servers`, the commands that are run on them,
+//! and `may_lose`.
 
-use super::file::{File, Workload};
+use super::file::{File, Script, Workload};
 use super::mistake::{Mistake, mistake};
 use check::Check;
 use serde::Deserialize;
+
+/// The names that a report already has for other operations.
+const RESERVED: [&str; 7] = ["add", "digest", "join", "leave", "read", "txn", "write"];
 
 /// The value of `success`: the texts of which a successful update prints at least one.
 #[derive(Deserialize)]
@@ -51,12 +54,68 @@ pub(super) fn apply(file: &mut File) -> Result<(), Mistake> {
         workload.check = Some(Check::new(flags).expect("these are valid flags"));
     }
 
-    check_servers(file)
+    if let Some(transactions) = &workload.transactions {
+        if workload.check.is_some() {
+            return mistake(&transactions.run, "`isolation` chooses the checker: remove `check`");
+        }
+        workload.check = Some(transactions.check()?);
+    }
+
+    check_servers(file)?;
+    check_operations(file)
+}
+
+/// Returns the commands that are run on a server.
+pub(super) fn commands(workload: &Workload) -> impl Iterator<Item = &Script> {
+    let Workload { write, add, read, leave, join, digest, admin, transactions, .. } = workload;
+    let single = [write, add, read, leave, join, digest].into_iter().flatten();
+    single.chain(admin.values()).chain(transactions.iter().map(|transactions| &transactions.run))
+}
+
+/// Checks `admin`, `leave`, `join` and `digest`.
+fn check_operations(file: &File) -> Result<(), Mistake> {
+    let Some(workload) = &file.workload else { return Ok(()) };
+    let Some(servers) = &workload.servers else {
+        return commands(workload).try_for_each(|command| {
+            mistake(command, "this also needs `servers`, the name of the machines to call")
+        });
+    };
+
+    for name in workload.admin.keys() {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+        if name.get_ref().is_empty() || !name.get_ref().chars().all(is_plain) {
+            return mistake(name, "expected a name of ASCII letters, digits, - and _");
+        }
+        if RESERVED.contains(&name.get_ref().as_str()) {
+            let why = "this name is taken. If it is a key of [workload], move it above this table";
+            return mistake(name, why);
+        }
+    }
+
+    if let Some(join) = workload.join.as_ref().filter(|_| workload.leave.is_none()) {
+        return mistake(join, "`join` needs `leave`, because only a member that has left can join");
+    }
+    let is_alone = file.machines.get(servers).is_some_and(|group| group.count() < 2);
+    match workload.leave.as_ref().or(workload.digest.as_ref()).filter(|_| is_alone) {
+        Some(command) => mistake(command, "this needs several `servers`: raise their `count`"),
+        None => Ok(()),
+    }
 }
 
 fn check_commands(workload: &Workload) -> Result<(), Mistake> {
     if let Some(add) = workload.add.as_ref().filter(|_| workload.write.is_some()) {
         return mistake(add, "`write` tests a register, and `add` a set: keep one of them");
+    }
+
+    if let Some(transactions) = &workload.transactions
+        && (workload.update().is_some()
+            || workload.run.is_some()
+            || workload.template.is_some()
+            || workload.has_requests())
+    {
+        let why =
+            "this replaces `write`, `add`, `run`, `template`, `journey` and `state`: keep one";
+        return mistake(&transactions.run, why);
     }
 
     let Some(update) = workload.update() else {
@@ -71,9 +130,6 @@ fn check_commands(workload: &Workload) -> Result<(), Mistake> {
     }
     if workload.run.is_some() || workload.template.is_some() || workload.has_requests() {
         return mistake(update, "this replaces `run`, `template`, `journey` and `state`: keep one");
-    }
-    if workload.servers.is_none() {
-        return mistake(update, "this also needs `servers`, the name of the machines to call");
     }
     Ok(())
 }
@@ -90,7 +146,7 @@ fn check_servers(file: &File) -> Result<(), Mistake> {
     if !workload.has_clients() || workload.template.is_some() {
         return mistake(
             servers,
-            "`servers` needs clients: `write` and `read`, `add` and `read`, or `run`",
+            "`servers` needs clients: `write` and `read`, `add` and `read`, transactions or `run`",
         );
     }
     if workload.check.is_none() {

@@ -212,9 +212,7 @@ fn check(file: &File) -> Result<(), Mistake> {
             mistake(&maelstrom.workload, "[maelstrom] replaces [machines] and [workload]")
         }
         (Some(workload), None, false) => {
-            if let Some(timeout) =
-                file.call_timeout.as_ref().filter(|_| workload.update().is_none())
-            {
+            if let Some(timeout) = file.call_timeout.as_ref().filter(|_| !workload.has_commands()) {
                 return mistake(timeout, "client programs set their own timeouts");
             }
             check_machines(file)?;
@@ -228,13 +226,12 @@ fn check(file: &File) -> Result<(), Mistake> {
             }
             workload.template.iter().try_for_each(|name| check_template(name, workload))?;
             let scripts = [&workload.setup, &workload.run, &workload.script, &workload.r#final];
-            let scripts =
-                scripts.into_iter().chain([&workload.write, &workload.add, &workload.read]);
-            scripts.flatten().chain(&declared::scripts(file)).try_for_each(|script| match workload
-                .container
-            {
-                Some(_) => check_script(script, false),
-                None => check_client(script),
+            let scripts = scripts.into_iter().flatten().chain(replicas::commands(workload));
+            scripts.chain(&declared::scripts(file)).try_for_each(|script| {
+                match workload.container {
+                    Some(_) => check_script(script, false),
+                    None => check_client(script),
+                }
             })
         }
         _ => match file.plain_command() {

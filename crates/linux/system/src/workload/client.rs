@@ -1,6 +1,8 @@
 //! Follows one client program, and records its operations.
 
 use super::commands::{Attempt, Success};
+use super::plan::Line;
+use super::transactions::Transaction;
 use super::turns::Turns;
 use super::{HISTORY, Run};
 use crate::history::Entry;
@@ -109,7 +111,7 @@ impl<'a> Client<'a> {
         output
     }
 
-    /// Stands in for a program, with one run of `write`, `add` or `read` for each line of the plan.
+    /// Stands in for a program, with one run of a command for each line of the plan.
     /// Returns `false` if its time limit has ended that.
     pub(super) async fn run_commands(&mut self) -> bool {
         let driver = self.run.driver;
@@ -122,17 +124,14 @@ impl<'a> Client<'a> {
 
         let mut crash = Box::pin(turns.crash());
         while let Some(line) = turns.next_line().await {
-            let attempt = Attempt::new(self.run, line);
-            self.read(&attempt.invocation()).await;
-
-            let result = tokio::select! {
+            let is_killed = tokio::select! {
                 biased;
-                result = attempt.perform(self.role.client()) => Some(result),
-                () = &mut crash => None,
+                () = self.perform(line) => false,
+                () = &mut crash => true,
             };
-            let is_killed = result.is_none();
-            let result = result.unwrap_or_else(|| Err("ends with its client's crash".to_owned()));
-            self.end(result).await;
+            if is_killed {
+                self.end(Err("ends with its client's crash".to_owned())).await;
+            }
 
             if is_killed && driver.recovery().is_added() {
                 return false;
@@ -141,6 +140,20 @@ impl<'a> Client<'a> {
             }
         }
         true
+    }
+
+    /// Runs the command for a line of the plan, and records its operation.
+    async fn perform(&mut self, line: Line) {
+        let client = self.role.client();
+        if self.run.workload.transactions.is_some() {
+            let transaction = Transaction::new(self.run, self.role, line);
+            self.read(&transaction.invocation()).await;
+            self.read(&transaction.perform(client).await).await;
+        } else {
+            let attempt = Attempt::new(self.run, line);
+            self.read(&attempt.invocation()).await;
+            self.end(attempt.perform(client).await).await;
+        }
     }
 
     /// Records the start of an operation that is no line of the plan.

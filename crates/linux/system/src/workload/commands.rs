@@ -7,82 +7,18 @@
 //! objects to. That could hide a bug, so `uncounted` tells the report about each.
 
 use super::Run;
-use super::looks::Look;
+use super::ended::Ended;
 use super::plan::Line;
-use super::replies::Replies;
 use super::uncounted::{Cause, Uncounted};
-use explorer::output::{describe_output, one_line};
 use node::NodeId;
 use serde_json::{Value, json};
-use service::driver::{Assignment, CallRole, Fact, masked};
-use std::process::Output;
+use service::driver::{Assignment, CallRole, Fact};
 use std::time::Duration;
-use tokio::time::timeout;
 
 /// How long a command may take, unless the file has a `call_timeout`.
 const TIMEOUT: Duration = Duration::from_secs(2);
 const SEVERAL_NUMBERS: &str = "`read` has printed several numbers, which counts as a failure, \
     because `write` replaces one value. If your update adds to a set, name it `add`";
-
-/// A command that has ended by itself.
-pub(super) struct Ended {
-    output: Output,
-    pub(super) replies: Replies,
-}
-
-impl Ended {
-    fn text(&self) -> String {
-        String::from_utf8_lossy(&[&self.output.stderr[..], &self.output.stdout].join(&b'\n')).into()
-    }
-
-    /// Returns the look of all that it has printed.
-    pub(super) fn look(&self) -> Look {
-        Look::of(&self.text())
-    }
-
-    /// Returns the look of what it has printed besides its data.
-    pub(super) fn remarks(&self) -> Look {
-        Look::of(&String::from_utf8_lossy(&self.output.stderr))
-    }
-
-    /// Returns the look of its exit status, its output and its last reply, unless that reply rules
-    /// out a missing key. A filter may print the same for a missing key and for an error.
-    pub(super) fn look_if_missing(&self) -> Option<Look> {
-        let reply = match &self.replies.problem {
-            Some(problem) => problem.not_found?,
-            None => &self.replies.last,
-        };
-        Some(Look::of(&format!("{} {} reply {reply}", self.output.status, self.text())))
-    }
-
-    /// Says on one line what it has printed last.
-    pub(super) fn printed(&self) -> String {
-        let Output { stdout, stderr, .. } = &self.output;
-        let bytes = if stderr.trim_ascii().is_empty() { stdout } else { stderr };
-        match String::from_utf8_lossy(bytes).trim().lines().next_back() {
-            Some(line) => format!("prints `{}`", one_line(&masked(line))),
-            None => "prints nothing".to_owned(),
-        }
-    }
-
-    fn check_status(&self) -> Result<(), Uncounted> {
-        if self.output.status.success() {
-            return Ok(());
-        }
-        let reply = self.replies.problem.as_ref().map(|problem| problem.text.clone());
-        let detail = reply.unwrap_or_else(|| self.printed());
-        Err(Uncounted::failed(format!("ends with {}, and {detail}", self.output.status)))
-    }
-
-    /// Checks that neither its exit status nor a reply shows a failure.
-    fn check(&self) -> Result<(), Uncounted> {
-        self.check_status()?;
-        self.replies
-            .problem
-            .as_ref()
-            .map_or(Ok(()), |problem| Err(Uncounted::failed(&problem.text)))
-    }
-}
 
 /// An operation that has certainly worked.
 pub(super) struct Success {
@@ -122,9 +58,9 @@ impl<'a> Attempt<'a> {
     /// Returns its key in the file, which is also its function in the history.
     pub(super) fn key(&self) -> &'static str {
         match self.assignment.role {
-            CallRole::Read => "read",
             CallRole::Update if self.run.workload.add.is_some() => "add",
             CallRole::Update => "write",
+            role => role.name(),
         }
     }
 
@@ -225,30 +161,17 @@ impl<'a> Attempt<'a> {
 
     /// Runs the command to its end, unless that takes too long.
     pub(super) async fn execute(&self, client: Option<u16>) -> Result<Ended, Uncounted> {
-        let Run { driver, workload, file, .. } = self.run;
+        let Run { workload, file, .. } = self.run;
         let script = if self.is_update() { workload.update() } else { workload.read.as_ref() };
-        let mut command = self.run.command(script.map(|script| script.get_ref().as_str()));
-        command.env("TRIBUNAL_SERVER", driver.name(self.assignment.server));
+        let script = script.expect("a file with one of the commands has both");
+        let mut command = self.run.command_at(script, self.assignment.server);
         if self.is_update() {
             command.env("TRIBUNAL_VALUE", self.value.to_string());
         }
 
-        let start = driver.now();
         let limit = file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
-        let recorded = timeout(limit, driver.commands().exec_recorded(client, &command)).await;
-        let too_slow = |_| Uncounted::failed(format!("gets no answer within {limit:?}"));
-        let recorded = recorded.map_err(too_slow)?;
-
-        // A shell exits with these if it cannot execute or find a program.
-        if let Some(126 | 127) = recorded.output.status.code() {
-            let end = describe_output(&recorded.output);
-            let why = format!("`{}` needs a missing program: it ends with {end}", self.key());
-            return driver.refuse(why).await;
-        }
-
-        let may_be_cut = driver.faults().has_struck_since(start);
-        let replies = Replies::of(&recorded.connections, may_be_cut, !self.is_update());
-        Ok(Ended { output: recorded.output, replies })
+        let recorded = self.run.driver.commands().exec_recorded(client, &command);
+        self.run.await_end(self.key(), limit, !self.is_update(), recorded).await
     }
 }
 

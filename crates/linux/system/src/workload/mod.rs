@@ -7,8 +7,11 @@
 //! The body also serves a script's `fault` commands, and repeats the HTTP requests that the kernel
 //! reports from tapped links. A script's calls and faults belong to the body, not to the case.
 
+mod admin;
 mod client;
 mod commands;
+mod digests;
+mod ended;
 mod final_reads;
 mod looks;
 mod plan;
@@ -18,6 +21,7 @@ mod replies;
 mod samples;
 mod script;
 mod template;
+mod transactions;
 pub(crate) mod turns;
 mod uncounted;
 
@@ -41,6 +45,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
+use transactions::Dialect;
 use turns::Turns;
 use uncounted::Tally;
 
@@ -64,9 +69,13 @@ pub(crate) struct Run<'a> {
     fresh_line: Cell<u32>,
     /// What success looks like, if commands replace the client program.
     samples: OnceCell<Samples>,
+    /// The same for transactions.
+    dialect: OnceCell<Dialect>,
     /// The results of those commands.
     tally: RefCell<Tally>,
     final_reads: RefCell<FinalReads>,
+    /// Whether no server has taken the update after the heal.
+    lacks_final_update: Cell<bool>,
     /// The scene of a journey, once it has been reached.
     pub(crate) scene: OnceCell<Scene>,
 }
@@ -86,7 +95,7 @@ pub(crate) async fn run(
     let machines = &Machines::start(file, trial, driver, assertions).await;
     let entrypoint = if file.prepare { entrypoint } else { create_container().await };
     let needs_entrypoint =
-        workload.has_clients() && workload.run.is_none() && workload.update().is_none();
+        workload.has_clients() && workload.run.is_none() && !workload.has_commands();
     if needs_entrypoint && entrypoint.is_none() {
         driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
     }
@@ -105,7 +114,9 @@ pub(crate) async fn run(
         fresh_line,
         samples: OnceCell::new(),
         tally: RefCell::default(),
+        dialect: OnceCell::new(),
         final_reads: RefCell::default(),
+        lacks_final_update: Cell::new(false),
         scene: OnceCell::new(),
     };
     if let Some(name) = workload.template.as_ref().filter(|_| !driver.preparation().only_prepares())
@@ -133,7 +144,7 @@ pub(crate) async fn run(
         }
         machines.keep().await
     }
-    if workload.update().is_some() {
+    if workload.has_commands() {
         run.take_samples().await;
     }
     if let Some((requester, journey)) = run.requester().zip(Journey::current()) {
@@ -152,7 +163,7 @@ pub(crate) async fn run(
     let reads_state = workload.has_final() || has_template || workload.has_requests();
     let faults = async {
         let clients = async |quotas: &[u16]| run.clients(quotas).await;
-        let quotas = driver.clients().run(workload.clients(), clients).await;
+        let quotas = driver.clients().run(workload.clients(), clients, run.rehearse()).await;
         match reads_state {
             true => trial.heal().await,
             false => driver.faults().heal_briefly().await,
@@ -160,10 +171,13 @@ pub(crate) async fn run(
         quotas
     };
     let has_upgrade = file.machines.values().any(|group| group.upgrade.is_some());
+    let may_leave = workload.leave.is_some();
     let quotas = tokio::select! {
         biased;
         quotas = faults => quotas,
         never = machines.watch_upgrades(), if has_upgrade => never,
+        // The first run has its rehearsal instead.
+        never = driver.members().operate(&run), if may_leave && driver.seed().is_some() => never,
     };
     if let Some((requester, serial)) = run.requester().zip(driver.requests().serial()) {
         requester.run_serially(serial).await;
@@ -224,6 +238,9 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
     final_reads.explain(run, &mut verdict);
 
     let is_control = driver.recovery().is_control();
+    if verdict.holds() && !is_control {
+        verdict = run.compare_digests().await;
+    }
     if is_control || verdict.holds() {
         run.check_recovery(operations, driver.now() - began).await;
     }
@@ -247,20 +264,37 @@ impl Run<'_> {
         self.machines.members.iter().any(|member| member.id == node && member.machine.is_lost())
     }
 
-    /// Learns what a successful `write`, `add` or `read` looks like, or else ends the run.
+    /// Ends the first run if `digest`, `leave` or `join` does not work even without faults.
+    async fn rehearse(&self) {
+        let rehearsal = async {
+            self.rehearse_digests().await?;
+            self.rehearse_changes().await
+        };
+        tokio::select! {
+            biased;
+            () = self.driver.machines().failure() => {}
+            result = rehearsal => if let Err(why) = result {
+                self.driver.refuse(why).await
+            },
+        }
+    }
+
+    /// Learns what the success of a command looks like, or else ends the run.
     async fn take_samples(&self) {
         let turns = Turns::new(self, Role::Setup, 0);
         self.driver.commands().take_role(Role::Setup);
         let client = &mut Client::new(self, Role::Setup, &turns);
-        let samples = match Sampler::new(self, client).take().await {
-            Ok(samples) => samples,
-            Err(why) => {
-                let hint =
-                    self.driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
-                self.driver.refuse(why + &hint.unwrap_or_default()).await
+        let taken = match &self.workload.transactions {
+            Some(_) => Dialect::learn(self).await.map(|dialect| _ = self.dialect.set(dialect)),
+            None => {
+                Sampler::new(self, client).take().await.map(|samples| _ = self.samples.set(samples))
             }
         };
-        self.samples.get_or_init(|| samples);
+
+        if let Err(why) = taken {
+            let hint = self.driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
+            self.driver.refuse(why + &hint.unwrap_or_default()).await
+        }
     }
 
     fn samples(&self) -> &Samples {
@@ -269,7 +303,7 @@ impl Run<'_> {
 
     /// Works through the plan of a test with `servers`: with its commands, or with its program.
     async fn call_servers(&self, role: Role, operations: u16) {
-        if self.workload.update().is_some() {
+        if self.workload.has_commands() {
             Client::new(self, role, &Turns::new(self, role, operations)).run_commands().await;
             return;
         }

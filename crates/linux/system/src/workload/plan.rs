@@ -14,7 +14,7 @@ pub(super) const REPLICATION_TIME: Duration = Duration::from_secs(1);
 /// How long a server may then keep failing its read. A follower may refuse them all.
 const CATCH_UP_TIME: Duration = Duration::from_secs(20);
 /// How long its reads may lack a number. That is the time in which any system must recover.
-const LAG_TIME: Duration = WELL;
+pub(super) const LAG_TIME: Duration = WELL;
 /// The first and the longest pause between two attempts on a server that fails.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(8);
@@ -33,10 +33,14 @@ pub(super) struct Line {
 }
 
 impl Run<'_> {
+    /// Returns the seed of a line. With 31 bits, it is a valid integer in any language.
+    pub(super) fn seed_of(&self, number: u32) -> u64 {
+        mix(self.driver.seed().unwrap_or(0), number.into()) >> 33
+    }
+
     /// Formats a line as `NUMBER SEED`, or as `NUMBER SEED ROLE HOST`.
     pub(super) fn format_line(&self, Line { number, assignment }: Line) -> String {
-        // With 31 bits, it is a valid integer in any language.
-        let seed = mix(self.driver.seed().unwrap_or(0), number.into()) >> 33;
+        let seed = self.seed_of(number);
         match assignment {
             Some(Assignment { role, server }) => {
                 format!("{number} {seed} {} {}\n", role.name(), self.driver.name(server))
@@ -135,6 +139,7 @@ impl FinalCalls {
             self.servers.retain(|server| run.final_reads.borrow().lags(*server));
         } else if is_late {
             self.lacks_first_read |= self.step == Step::FirstRead;
+            run.lacks_final_update.update(|lacks| lacks || self.step == Step::Update);
             return self.next_step(run).await;
         }
 

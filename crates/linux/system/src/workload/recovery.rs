@@ -121,7 +121,7 @@ impl Run<'_> {
     pub(super) async fn ask(&self, role: Role, operations: u16, limit: Duration) -> bool {
         let turns = Turns::new(self, role, operations).added(limit);
         let own = self.workload.r#final.as_ref().filter(|_| role == Role::Final);
-        if own.is_none() && self.workload.update().is_some() {
+        if own.is_none() && self.workload.has_commands() {
             return Client::new(self, role, &turns).run_commands().await;
         }
 

@@ -10,7 +10,8 @@
 
 use super::Run;
 use super::client::Client;
-use super::commands::{Attempt, Ended, Success};
+use super::commands::{Attempt, Success};
+use super::ended::Ended;
 use super::looks::{Look, Patterns};
 use super::plan::{Line, REPLICATION_TIME};
 use super::uncounted::{Cause, Uncounted};
@@ -25,7 +26,7 @@ use tokio::time::sleep;
 /// The number of the first sample's line. A case's calls have lower ones.
 const FIRST_NUMBER: u32 = 99_999;
 /// How long a cluster that is ready may still refuse every update.
-const ELECTION_TIME: Duration = Duration::from_secs(30);
+pub(super) const ELECTION_TIME: Duration = Duration::from_secs(30);
 /// The step by which the pauses between those attempts grow.
 const PAUSE_STEP: Duration = Duration::from_millis(200);
 /// The pauses before the reads that wait for a server to show something, in seconds. An answer must

@@ -7,7 +7,7 @@
 use super::Run;
 use super::plan::{FinalCalls, Line};
 use node::NodeId;
-use service::driver::{CallFault, Role, Turn};
+use service::driver::{Assignment, CallFault, CallRole, Role, Turn};
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::task::Poll;
@@ -163,14 +163,22 @@ impl<'a> Turns<'a> {
             return Some(line);
         }
 
-        let number = match self.first.take() {
-            None => self.advance(calls.is_paced()).await?,
-            Some(first) => first,
+        let (number, assignment) = loop {
+            let number = match self.first.take() {
+                None => self.advance(calls.is_paced()).await?,
+                Some(first) => first,
+            };
+            // An operator's command only borrows the client's machine.
+            match calls.assignment(number) {
+                Some(Assignment { role: CallRole::Admin(name), server }) => {
+                    self.run.administer(self.client?, self.ready.take(), name, server).await;
+                }
+                assignment => break (number, assignment),
+            }
         };
         if self.run.workload.check.is_none() {
             calls.note_turn(self.client?, number);
         }
-        let assignment = calls.assignment(number);
         self.server.set(assignment.map(|assignment| assignment.server));
         Some(Line { number, assignment })
     }

@@ -187,6 +187,8 @@ table! {
             "a machine restarts with its initial disk";
         SmallBuffers "small_buffers", Default, stops: false,
             "a machine's TCP sockets have buffers of 8 KiB, so large writes are short";
+        Replace "replace", Listed, stops: true,
+            "a member leaves its cluster, and joins again with its initial disk";
     }
 }
 

@@ -129,7 +129,7 @@ impl CallsHandle<'_> {
         let servers = Some(self.servers()).filter(|servers| !servers.is_empty())?;
         let state = self.shared.state();
         let call = state.case.iter().flat_map(|case| &case.calls).find(|call| call.id == id);
-        Some(roles::assignment(id, call, &servers))
+        Some(roles::assignment(id, call, &servers, state.options.admin))
     }
 
     /// Returns the number of the case's calls that have ended.

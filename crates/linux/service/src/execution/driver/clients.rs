@@ -61,7 +61,13 @@ impl ClientsHandle<'_> {
     /// begin now, or at [`end_start`](Self::end_start) if the start is shared.
     ///
     /// `most` is the largest number of clients. The first run uses that many, and never returns.
-    pub async fn run(self, most: u16, run: impl AsyncFnOnce(&[u16])) -> Vec<u16> {
+    /// It ends with `rehearse`, whose time does not count.
+    pub async fn run(
+        self,
+        most: u16,
+        run: impl AsyncFnOnce(&[u16]),
+        rehearse: impl Future<Output = ()>,
+    ) -> Vec<u16> {
         let workload = generated(most, self.shared.options());
         let quota = self.shared.options().client_kind.quota().unwrap_or(0);
         let began = kernel::now();
@@ -77,6 +83,7 @@ impl ClientsHandle<'_> {
             let ended = kernel::now();
 
             let idle_limit = self.idle_limit().await;
+            rehearse.await;
             {
                 let mut state = self.shared.state();
                 state.start_workload(workload);

@@ -184,11 +184,24 @@ impl CommandsHandle<'_> {
     /// Runs a command of the workload, whose output stays out of the story. Also returns what it
     /// has sent and read on each of its connections.
     pub async fn exec_recorded(self, client: Option<u16>, command: &Command) -> Recorded {
-        let machine = self.driver.machine(client);
+        self.record(client, &self.program(command)).await
+    }
+
+    /// Like [`exec_recorded`](Self::exec_recorded), with this standard input.
+    pub async fn exec_fed(
+        self,
+        client: Option<u16>,
+        command: &Command,
+        input: &OwnedFd,
+    ) -> Recorded {
+        self.record(client, &self.program(command).with_input(input.as_raw_fd())).await
+    }
+
+    async fn record(self, client: Option<u16>, program: &Program) -> Recorded {
         // Start with an empty transcript.
         self.take_transcripts(client);
         let is_quiet = true;
-        let output = self.shared.run_job(machine, &self.program(command), is_quiet).await;
+        let output = self.shared.run_job(self.driver.machine(client), program, is_quiet).await;
         Recorded { output, connections: self.take_transcripts(client) }
     }
 

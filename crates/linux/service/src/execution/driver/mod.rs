@@ -5,6 +5,7 @@
 //! each job, as in `driver.machines().is_up(node)`. A handle only borrows the run.
 //!
 //! - `machines`: the state of the machines, and their restart policies
+//! - `members`: replacing the members of a cluster
 //! - `readiness`: waiting until a machine is ready
 //! - `services`: the life cycle of Compose services
 //! - `preparation`: the disks that are prepared once for all cases
@@ -34,6 +35,7 @@ mod evidence;
 mod faults;
 mod inspection;
 mod machines;
+mod members;
 mod network;
 mod preparation;
 mod readiness;
@@ -47,10 +49,13 @@ pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
 pub use crate::evidence::uncounted::UncountedOutput;
+pub use crate::execution::faults::operator::{Operator, Step};
 pub use crate::execution::images::{Image, find_image, load_image};
+pub use crate::execution::machines::machine::MEMBERS;
 pub use crate::execution::secrets::{mask_credentials, masked};
 pub use crate::kinds::LATENCY;
-pub use crate::scenario::roles::{Assignment, CallRole};
+pub use crate::scenario::roles::{ADMIN_TIMEOUT, Assignment, CallRole};
+pub use crate::workload::ChangeKind;
 pub use calls::{CallsHandle, Operation, PLAN, Turn};
 pub use clients::ClientsHandle;
 pub use commands::{CommandsHandle, Recorded, Transcript};
@@ -61,6 +66,7 @@ pub use kernel::{
     DEFAULT_PATH, check_error_name, host_fingerprint, set_project_root, use_host_paths,
 };
 pub use machines::MachinesHandle;
+pub use members::MembersHandle;
 pub use network::{NetworkHandle, Sent};
 pub use preparation::PreparationHandle;
 pub use probe::Shape;
@@ -98,12 +104,12 @@ fn workload() -> Workload {
 
 /// Returns that workload with the calls of this many clients.
 fn generated(clients: u16, options: &Options) -> Workload {
-    let has_roles = options.servers.is_some();
-    let operation = move |nth: u32| match has_roles {
-        true => CallRole::ALL[nth as usize % CallRole::ALL.len()].name(),
-        false => OPERATION,
+    let Options { servers, admin, .. } = *options;
+    let operation = move |nth: u32| match (servers, CallRole::all(admin)) {
+        (Some(_), roles) => roles[nth as usize % roles.len()].text(),
+        (None, _) => OPERATION.to_owned(),
     };
-    workload().generating(clients, move || sequence(move |nth| Just(operation(nth).to_owned())))
+    workload().generating(clients, move || sequence(move |nth| Just(operation(nth))))
 }
 
 impl Driver {

@@ -78,6 +78,7 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
             Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
             Some(Due::ServiceFault(id)) => state.strike_service_fault(id),
             Some(Due::ResumeSyncs(id)) => state.resume_syncs(id),
+            Some(Due::Rejoin) => state.end_absence(),
             Some(Due::Deployed) => state.end_deployment(),
             Some(Due::Call(client)) => state.clients.queues.wake(client),
             Some(Due::Release(call)) => state.release(call),

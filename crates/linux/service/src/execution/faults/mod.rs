@@ -6,6 +6,8 @@
 //! - `service_faults`: injects the faults that only services have
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `drives`: stalled syncs, and damaged files
+//! - `operator`: runs `leave` and `join` for the replacement of a member
+//! - `replacements`: what that does to the member's machine
 //! - `preemptions`: of the nodes' and clients' threads
 //! - `probes`: `mark` and `buggify`
 
@@ -13,7 +15,9 @@ pub(super) mod adversary;
 pub(super) mod disks;
 mod drives;
 pub(super) mod exposure;
+pub(super) mod operator;
 pub(super) mod preemptions;
 pub(super) mod probes;
+mod replacements;
 pub(super) mod schedules;
 mod service_faults;

@@ -5,15 +5,16 @@ use crate::evidence::recovery::{Asked, RequiredCall, Response};
 use crate::execution::state::agenda::{Due, FIRST_STOP};
 use crate::execution::state::faults::{ServiceFaults, Started};
 use crate::execution::state::{SharedRun, State, ip};
-use crate::scenario::anchors;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};
+use crate::scenario::{anchors, roles};
 use checkers::Verdict;
+use explorer::Data;
 use kernel::{Action, ConnectionFault, Loss, NameFault, Trigger, control};
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Cluster as _, ServiceKind, Syscall, boot_later, fault_words, nanos};
-use world::{Edge, EventKind, Origin};
+use world::{Call, Edge, EventKind, Origin};
 
 /// The number of the first address that a machine moves to.
 const FIRST_NEW_ADDRESS: usize = 100 << 8 | 1;
@@ -126,6 +127,7 @@ impl State {
             .insert(id, Started { kind: effect.kind(), is_scripted, has_hit: false });
         let (mut down, is_job) = (Duration::ZERO, machine.is_job_running == Some(true));
         match effect {
+            Effect::Replace { .. } => return self.order_replacement(node, id),
             // The kernel logs when these three take effect.
             Effect::SmallBuffers => return control::shrink_buffers(machine.id, id),
             Effect::Break { phase, nth, breakage } => {
@@ -330,6 +332,12 @@ impl State {
         let is_set = !self.options.available_during.is_empty();
         let is_checked = !required.is_empty() || has_requests && is_set;
         let Some(case) = self.case.as_ref().filter(|_| is_checked) else { return };
+        // An operator's command may be refused by a healthy server, such as by a follower.
+        let is_admin = |own: &Call<Data>| own.id == call && roles::admin_name(&own.op).is_some();
+        if self.options.servers.is_some() && case.calls.iter().any(is_admin) {
+            return;
+        }
+
         let kinds = self.service.injected.and(self.faults.plan.effects()).and(case.network.fates());
         let is_disturbed =
             case.nodes.iter().any(|config| config.choices.slow || config.choices.busy)

@@ -32,7 +32,8 @@ impl State {
         let mut candidates = calls.get(id as usize).into_iter().chain(calls);
         let call = candidates.find(|call| call.id == id)?;
         let kind = match self.options.servers {
-            Some(_) => CallRole::of(&call.op)?.name().to_owned(),
+            // An `admin` command may fail or succeed whoever leads.
+            Some(_) => CallRole::of(&call.op, &[])?.name().to_owned(),
             // The kind matters only during an outage.
             None if out.is_empty() => String::new(),
             None => {

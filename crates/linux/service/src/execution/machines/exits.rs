@@ -63,6 +63,16 @@ impl SharedRun {
         let mut state = self.state();
         let machine = state.machines[id.index()].id;
         let name = state.name(id);
+        // Many servers exit once they learn that they have been removed.
+        if state.membership.is_absent(id) {
+            let text = format!("exits, as a member that leaves may: {kind}");
+            state.note(EventKind::Mark, id, None, &text, || text.clone());
+            state.set_down(id);
+            drop(state);
+            // On one of the node's own threads, this does not return.
+            return control::crash(machine);
+        }
+
         let is_listed = |codes: &Vec<i32>| status.is_some_and(|status| codes.contains(&status));
         let next = state.machines[id.index()].note_exit(status == Some(0));
         let may_exit = match next {
@@ -292,7 +302,7 @@ impl State {
     /// Returns whether a machine's program has failed, and has not worked since.
     pub(in crate::execution) fn keeps_exiting(&self, node: NodeId) -> bool {
         let machine = &self.machines[node.index()];
-        if machine.damage.is_lost {
+        if self.is_gone(node) {
             return false;
         }
 

@@ -4,13 +4,15 @@
 //! Such an exit would end the search before it has asked whether those replicas keep the data. So
 //! the machine is *lost* instead: it stays down, the report warns of it, and the run goes on.
 //!
-//! A machine uses up the group's *allowance* if it is lost, or if a fault has destroyed its data.
-//! Once the allowance is used up, the other machines are *protected*: faults spare their disks. A
-//! cluster of three cannot be blamed for losing a write if two of its copies are gone.
+//! A machine uses up the group's *allowance* if it is lost, if a fault has destroyed its data, or
+//! if it has been replaced. Once the allowance is used up, the other machines are *protected*:
+//! faults spare their disks. A cluster of three cannot be blamed for losing a write if two of its
+//! copies are gone.
 
 use super::readiness::ready_timeout;
 use crate::evidence::Fact;
 use crate::execution::state::State;
+use crate::execution::state::membership::Stage;
 use node::NodeId;
 use world::EventKind;
 use world::parts::nanos;
@@ -24,13 +26,14 @@ impl State {
     pub(in crate::execution) fn is_protected(&self, node: NodeId) -> bool {
         let is_forfeit = |other: &NodeId| {
             let damage = &self.machines[other.index()].damage;
-            *other != node && (damage.is_lost || damage.is_destroyed)
+            let is_replaced = self.membership.stage(*other) > Some(Stage::Due);
+            *other != node && (damage.is_lost || damage.is_destroyed || is_replaced)
         };
         let allowance = self.allowance(node);
         allowance > 0 && self.members(node).into_iter().filter(is_forfeit).count() >= allowance
     }
 
-    fn is_damaged(&self, node: NodeId) -> bool {
+    pub(in crate::execution) fn is_damaged(&self, node: NodeId) -> bool {
         let damage = &self.machines[node.index()].damage;
         damage.is_unclean || damage.is_destroyed
     }

@@ -5,15 +5,21 @@ use super::runtimes;
 use crate::evidence::{Fact, Variation};
 use crate::execution::state::agenda::Due;
 use crate::execution::state::machine::{Code, Damage, Machine, Scripted};
+use crate::execution::state::membership::Stage;
 use crate::execution::state::{SharedRun, State, ip};
 use crate::scenario::role;
 use crate::workload::Life;
-use kernel::control;
+use kernel::{Program, control};
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use world::parts::{Host, OriginId, Tag, nanos};
 use world::{EventKind, Origin};
+
+/// The variable with the names of the current members of a program's group.
+pub const MEMBERS: &str = "TRIBUNAL_MEMBERS";
+/// The variable that is 1 for a member that has left, and has joined again.
+const JOINED: &str = "TRIBUNAL_JOINED";
 
 impl SharedRun {
     pub(crate) fn serve(&self, id: NodeId, life: Life) {
@@ -43,8 +49,9 @@ impl SharedRun {
             let is_taken = state.is_tester(id) && state.machines[id.index()].code.is_some();
             assert!(!is_taken, "the test runs on `trial.client()`: serve on a `trial.node(…)`");
             let busy = state.is_busy();
+            let has_left = state.membership.is_stopped(id);
             let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
-            let can_start = !machine.up && !machine.scripted.is_stopped;
+            let can_start = !machine.up && !machine.scripted.is_stopped && !has_left;
             let Some(code) = machine.next_code().filter(|_| can_start) else { return };
             machine.scripted.output_from = [events; 2];
             if let Some(stopping) = &mut machine.stopping {
@@ -86,7 +93,10 @@ impl SharedRun {
         };
         match (code, self.clone()) {
             (Code::Closure(life), shared) => kernel::start(machine, move || shared.live(id, &life)),
-            (Code::Program(program), _) => self.start_program(id, machine, &program),
+            (Code::Program(program), _) => {
+                let program = self.state().with_membership(id, program);
+                self.start_program(id, machine, &program);
+            }
         }
         self.shelter_start(id);
     }
@@ -171,6 +181,26 @@ impl State {
         let (machine, name) = (&mut self.machines[node.index()], &self.names[node.index()].0);
         (machine.upgrade, machine.is_upgraded) = (Some(code), is_pinned.then_some(false));
         self.groups.iter_mut().for_each(|group| group.has_upgrade |= group.name == *name);
+    }
+
+    /// Tells a program who is in its cluster now, if that can change.
+    fn with_membership(&self, node: NodeId, program: Program) -> Program {
+        if !self.group(node).is_some_and(|group| group.may_leave) {
+            return program;
+        }
+
+        let program = program.with_variable(MEMBERS, &self.current_members(node));
+        match self.membership.stage(node) {
+            Some(Stage::Joined) => program.with_variable(JOINED, "1"),
+            _ => program,
+        }
+    }
+
+    /// Returns the value of [`MEMBERS`] for a node's group.
+    pub(in crate::execution) fn current_members(&self, node: NodeId) -> String {
+        let members = self.members(node).into_iter();
+        let members = members.filter(|member| !self.membership.is_stopped(*member));
+        Vec::from_iter(members.map(|member| self.name(member))).join(" ")
     }
 
     /// Applies what faults have changed for a machine's next start, and describes that start.

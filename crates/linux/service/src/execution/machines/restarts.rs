@@ -56,8 +56,9 @@ impl State {
             return 0;
         }
 
-        let times = self.machines.iter().filter_map(|machine| {
-            let stable_at = machine.started_at + machine.stable_time?;
+        let times = (0..).map(NodeId).zip(&self.machines).filter_map(|(node, machine)| {
+            let stable_time = machine.stable_time.filter(|_| !self.is_gone(node))?;
+            let stable_at = machine.started_at + stable_time;
             Some(if machine.up { stable_at } else { kernel::now() + POLL_INTERVAL })
         });
         times.max().unwrap_or(0)

@@ -23,7 +23,7 @@ pub(super) struct AddedCall {
     pub(super) client: NodeId,
     pub(super) to: NodeId,
     role: Role,
-    at: u64,
+    pub(super) at: u64,
 }
 
 impl Scheduler {
@@ -83,12 +83,13 @@ impl Scheduler {
     fn take_operation(&mut self, role: Role) -> Option<usize> {
         // A program's operation is only its role, so it can be used any number of times.
         if self.draft.servers.is_some() {
-            return self.draft.ops.iter().position(|op| Role::of(op) == Some(role));
+            let admin = self.shared.options().admin;
+            return self.draft.ops.iter().position(|op| Role::of(op, admin) == Some(role));
         }
 
         let (own, other) = match role {
             Role::Update => (&mut self.updates, &mut self.reads),
-            Role::Read => (&mut self.reads, &mut self.updates),
+            Role::Read | Role::Admin(_) => (&mut self.reads, &mut self.updates),
         };
         own.next().or_else(|| other.next())
     }

@@ -248,7 +248,7 @@ pub(super) fn swap(node: NodeId, old: NodeId, new: NodeId) -> NodeId {
 }
 
 /// Returns the length, in whole milliseconds, with which a fault from this time ends in a moment.
-fn length_until_soon(since: u64) -> Duration {
+pub(super) fn length_until_soon(since: u64) -> Duration {
     Duration::from_millis((kernel::now() - since) / MILLISECOND + 2)
 }
 

@@ -12,6 +12,8 @@
 //! - `rounds`: what happens in a round
 //! - `tour`: rounds that wait for a failover, however long it takes
 //! - `deposed`: rounds for a leader that does not know that it has been replaced
+//! - `admin`: operators' commands, and faults that are aimed at them
+//! - `members`: the round that replaces a member
 //! - `style`: the odds of each step, which differ from case to case
 //! - `odds`: the odds that do not
 //! - `calls`: makes calls, and learns which nodes answer
@@ -19,11 +21,13 @@
 //! - `idle`: calls that race with the end of an idle connection
 //! - `sample`: what the nodes do for an update, and so where to aim
 
+mod admin;
 mod calls;
 mod deposed;
 mod draft;
 mod faults;
 mod idle;
+mod members;
 mod odds;
 mod rounds;
 mod sample;
@@ -36,14 +40,14 @@ use super::state::agenda::Due;
 use super::state::order::Draft;
 use super::state::{SharedRun, State};
 use crate::job::CUT_SHORT;
-use crate::scenario::roles;
+use crate::scenario::roles::{self, CallRole};
 use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;
 use faults::Outage;
 use node::{NodeId, Rng, mix};
 use odds::Percent;
 use sample::Sample;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::ops::Range;
 use std::pin::Pin;
@@ -106,6 +110,8 @@ struct Scheduler {
     has_heartbeats: bool,
     /// The latest update that was answered.
     sample: Option<Sample>,
+    /// The latest success of each `admin` command.
+    admin_samples: BTreeMap<CallRole, Sample>,
 
     outages: Vec<Outage>,
     /// The previous round's victim.
@@ -152,6 +158,7 @@ impl Scheduler {
             has_leader: false,
             has_heartbeats: false,
             sample: None,
+            admin_samples: BTreeMap::new(),
             outages: Vec::new(),
             victim: None,
             held_until: 0,

@@ -65,3 +65,16 @@ pub(super) const CROWD: Percent = Percent(25);
 pub(super) const BURST: Percent = Percent(25);
 /// Otherwise, it is paused where no client reaches it.
 pub(super) const HIDDEN_PAUSE: Percent = Percent(30);
+
+/// A tour's fault is aimed at an `admin` command, and not at an update.
+pub(super) const AIM_AT_ADMIN: Percent = Percent(50);
+/// The fault that follows such a command, or a member's removal, ends the victim's process.
+pub(super) const STOP_AFTER_OPERATOR: Percent = Percent(75);
+/// An `admin` command runs while a member is out.
+pub(super) const ADMIN_WHILE_OUT: Percent = Percent(40);
+/// An ordinary round comes before the replacement of a member.
+pub(super) const ROUND_BEFORE_REPLACEMENT: Percent = Percent(30);
+/// The member that is replaced is the likely leader.
+pub(super) const REPLACE_LEADER: Percent = Percent(50);
+/// Another member is briefly taken out while one leaves or joins.
+pub(super) const HIT_CHANGE: Percent = Percent(20);

@@ -1,5 +1,6 @@
 //! The course of a scheduled run: a first update, rounds of faults, the heal, and final reads.
 
+use super::calls::AddedCall;
 use super::faults::swap;
 use super::sample::Sample;
 use super::style::{Aim, Target};
@@ -228,8 +229,24 @@ impl Scheduler {
             self.add_trap(victim, origin, &[Syscall::Create, Syscall::Rename, Syscall::Unlink])
                 .await;
         }
-        let sample = self.sample.filter(|_| aim == Aim::Syscall);
-        let place = sample.and_then(|sample| {
+        self.strike_during(call, to, self.sample, aim, victim, fault).await
+    }
+
+    /// Takes the victim out at some moment of a call that is meant for `to`. The `sample` is an
+    /// earlier call of the same kind.
+    pub(super) async fn strike_during(
+        &mut self,
+        call: AddedCall,
+        to: NodeId,
+        sample: Option<Sample>,
+        aim: Aim,
+        victim: NodeId,
+        fault: Kind,
+    ) -> Option<usize> {
+        let (kind, origin) = (fault.kind(), Origin::Call(call.id));
+        let took = sample.map_or(self.usual_time(), |sample| sample.took);
+
+        let place = sample.filter(|_| aim == Aim::Syscall).and_then(|sample| {
             let state = self.shared.state();
             let is_leader =
                 sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
@@ -248,7 +265,7 @@ impl Scheduler {
         if let Some(place) = place {
             let index = self.add(place, fault.clone()).await;
             self.add_second_crash(victim, index).await;
-            if self.await_fault(index, 2 * self.usual_time() + 4 * self.latency).await {
+            if self.await_fault(index, 2 * took + 4 * self.latency).await {
                 // Let the messages in flight arrive.
                 self.sleep(2 * self.latency).await;
                 return Some(index);
@@ -256,7 +273,7 @@ impl Scheduler {
         } else if aim == Aim::AfterReply {
             self.await_answer(call).await;
         } else {
-            let time = self.rng.below(self.usual_time());
+            let time = self.rng.below(took);
             self.sleep(time).await;
         }
         self.strike_now(victim, fault).await

@@ -12,12 +12,12 @@ use super::calls::AddedCall;
 use super::faults::Outage;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::order::TourBounds;
-use crate::kinds::pick;
+use crate::kinds::{AIMED_KINDS, pick};
 use crate::scenario::faults::Effect;
 use crate::scenario::roles::CallRole as Role;
 use node::NodeId;
 use std::time::Duration;
-use world::parts::{AnyKind, ServiceKind, Sides, nanos};
+use world::parts::{AnyKind, STOPPING, ServiceKind, Sides, nanos};
 use world::{FaultKind, Kind};
 
 const SECOND: u64 = 1000 * MILLISECOND;
@@ -108,28 +108,84 @@ impl Scheduler {
     }
 
     pub(super) async fn take_tour(&mut self) {
-        while kernel::now() < self.limit
-            && self.shared.state().decisions.chosen_ops.len() < MAX_CALLS
-        {
-            if self.draft.servers.is_some() {
-                // A program takes any number of calls, so every machine gets its turn.
-                self.calls_left = CALLS_PER_ROUND;
-                // Most real servers pass a call on, so a failure seldom means "ask the leader".
-                self.has_leader = false;
+        if self.allows(ServiceKind::Replace) {
+            // An earlier round may leave a member behind, but uses up time and calls.
+            if self.chance(odds::ROUND_BEFORE_REPLACEMENT) {
+                self.next_round().await;
             }
+            if self.has_room() {
+                self.replacement_round().await;
+            }
+        }
+        while self.next_round().await {}
+    }
 
-            let Some(victim) = self.next_victim().filter(|_| self.calls_left > 0) else { return };
-            self.victim = Some(victim);
-            if self.draft.servers.is_some() && self.chance(odds::CROWD) {
-                self.crowded_round(victim).await;
-            }
-            if !self.tour().has_deposed && self.depose(victim).await {
-                // Ordinary rounds find other bugs, so the victim gets one too.
-                self.tour().has_deposed = true;
-                self.tour().waiting.push(victim);
-            } else {
-                self.tour_round(victim).await;
-            }
+    fn has_room(&self) -> bool {
+        kernel::now() < self.limit && self.shared.state().decisions.chosen_ops.len() < MAX_CALLS
+    }
+
+    /// Gives a program the calls for another round. It takes any number of them.
+    pub(super) fn refill_calls(&mut self) {
+        if self.draft.servers.is_some() {
+            self.calls_left = CALLS_PER_ROUND;
+            // Most real servers pass a call on, so a failure seldom means "ask the leader".
+            self.has_leader = false;
+        }
+    }
+
+    /// Plays the next victim's round. Returns `false` instead if the tour is over.
+    pub(super) async fn next_round(&mut self) -> bool {
+        if !self.has_room() {
+            return false;
+        }
+        self.refill_calls();
+
+        let Some(victim) = self.next_victim().filter(|_| self.calls_left > 0) else { return false };
+        self.victim = Some(victim);
+        if self.draft.servers.is_some() && self.chance(odds::CROWD) && self.has_spare(victim) {
+            self.crowded_round(victim).await;
+        }
+        if !self.tour().has_deposed && self.has_spare(victim) && self.depose(victim).await {
+            // Ordinary rounds find other bugs, so the victim gets one too.
+            self.tour().has_deposed = true;
+            self.grant_turn(victim);
+        } else {
+            self.tour_round(victim).await;
+        }
+        true
+    }
+
+    /// Returns whether a victim's group can do without it, as far as absent members decide that.
+    fn has_spare(&self, victim: NodeId) -> bool {
+        !self.has_absent_peer(victim) || self.shared.state().members(victim).len() > 3
+    }
+
+    fn has_absent_peer(&self, node: NodeId) -> bool {
+        let state = self.shared.state();
+        state.members(node).into_iter().any(|member| state.membership.is_absent(member))
+    }
+
+    /// Gives a machine a further round, unless it is waiting for one.
+    pub(super) fn grant_turn(&mut self, node: NodeId) {
+        if !self.tour().waiting.contains(&node) {
+            self.tour().waiting.push(node);
+        }
+    }
+
+    pub(super) fn failover_wait(&mut self) -> u64 {
+        self.tour().wait
+    }
+
+    /// Keeps all clients busy with transactions for a while, and returns amid the last ones.
+    async fn overlap_transactions(&mut self) {
+        // The rounds share the calls that a random case has.
+        let count = usize::from(self.draft.bounds.calls).min(MAX_CALLS / 2) / self.nodes.len();
+
+        for _ in 0..count {
+            let role = pick(&mut self.rng, Role::OF_TRANSACTIONS);
+            let Some(server) = self.pick(&self.available_servers()) else { return };
+            self.calls_left += 1;
+            self.call(role, server).await;
         }
     }
 
@@ -156,6 +212,10 @@ impl Scheduler {
     }
 
     async fn tour_round(&mut self, victim: NodeId) {
+        if self.shared.options().has_transactions {
+            self.overlap_transactions().await;
+        }
+
         let has_outage = !self.kinds_for(victim).is_empty();
         let wants_drive_fault = self.chance(odds::DRIVE_FAULT) || !has_outage;
         let damage = self.pick(&self.damages(victim)).filter(|_| wants_drive_fault);
@@ -176,6 +236,7 @@ impl Scheduler {
 
         if self.has_quorum(victim) {
             self.await_failover().await;
+            self.administer_rest().await;
         } else {
             // The rest must not acknowledge what it cannot keep.
             let server = self.server();
@@ -237,7 +298,9 @@ impl Scheduler {
 
     /// Makes an update, and takes out the victim and sometimes others of its group.
     async fn take_out(&mut self, victim: NodeId) {
-        let Some(kind) = self.pick(&self.kinds_for(victim)) else { return };
+        let admin = self.pick_admin(odds::AIM_AT_ADMIN);
+        let follows_operator = admin.is_some() || self.has_absent_peer(victim);
+        let Some(kind) = self.pick_kind(victim, follows_operator) else { return };
         let members = self.shared.state().members(victim);
         let extent = self.pick_extent(kind, members.len());
 
@@ -252,7 +315,10 @@ impl Scheduler {
             let bridge = rest.first().copied().filter(|_| extent == Extent::Bridge);
             *nodes = self.sides(victim, std::mem::take(&mut others), bridge).list();
         }
-        self.strike(victim, fault).await;
+        match admin {
+            Some(role) => self.strike_admin(role, victim, fault).await,
+            None => self.strike(victim, fault).await,
+        };
 
         for node in others {
             if self.available().contains(&node) {
@@ -264,8 +330,20 @@ impl Scheduler {
         // An outage of the whole group brings no failover, so the victim gets another turn.
         if matches!(extent, Extent::Majority | Extent::All) {
             self.tour().has_lost_quorum = true;
-            self.tour().waiting.push(victim);
+            self.grant_turn(victim);
         }
+    }
+
+    /// Picks the kind of a round's outage. Only a restart shows whether an operator's change has
+    /// reached the disk whole, so those kinds come first after one.
+    fn pick_kind(&mut self, victim: NodeId, follows_operator: bool) -> Option<FaultKind> {
+        let mut stops = Vec::from_iter(AIMED_KINDS.only(STOPPING).iter());
+        stops.retain(|kind| self.can_hit(victim, *kind));
+
+        if follows_operator && !stops.is_empty() && self.chance(odds::STOP_AFTER_OPERATOR) {
+            return self.pick(&stops);
+        }
+        self.pick(&self.kinds_for(victim))
     }
 
     fn pick_extent(&mut self, kind: FaultKind, members: usize) -> Extent {

@@ -28,6 +28,8 @@ pub(in crate::execution) enum Due {
     ServiceFault(u32),
     /// The stall of syncs with this id ends.
     ResumeSyncs(u32),
+    /// The member that has left may join again.
+    Rejoin,
     /// The machine that has got another version is ready.
     Deployed,
     /// A call of this client may start.

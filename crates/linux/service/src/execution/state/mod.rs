@@ -9,6 +9,7 @@
 //! - `clients`: their calls and their history
 //! - `liveness`: which servers have answered them
 //! - `faults`: the planned and the injected faults
+//! - `membership`: the replacement of a cluster's member
 //! - `body`: the script, the setup steps, and a solo test's result
 //! - `driven`: what a trial from a `tribunal.toml` has recorded
 //! - `invariants`: the claims that later ones are compared with
@@ -26,6 +27,7 @@ pub(super) mod faults;
 pub(super) mod invariants;
 pub(super) mod liveness;
 pub(super) mod machine;
+pub(super) mod membership;
 pub(super) mod order;
 pub(super) mod trace;
 
@@ -48,6 +50,7 @@ use invariants::Invariants;
 use kernel::{Image, control};
 use liveness::Answers;
 use machine::Machine;
+use membership::Membership;
 use node::NodeId;
 use order::{Binding, Decisions};
 use std::collections::BTreeMap;
@@ -88,6 +91,7 @@ pub(super) struct State {
     pub(super) agenda: Agenda,
     pub(super) faults: Adversary,
     pub(super) service: ServiceFaults,
+    pub(super) membership: Membership,
     pub(super) anchored: Anchored,
     pub(super) decisions: Decisions,
     pub(super) trace: Trace,
@@ -151,6 +155,7 @@ impl SharedRun {
             agenda: Agenda::default(),
             faults: Adversary::new(case),
             service: ServiceFaults::default(),
+            membership: Membership::default(),
             anchored: Anchored::default(),
             decisions: Decisions::default(),
             trace: Trace::new(),
@@ -243,7 +248,7 @@ impl SharedRun {
     }
 
     pub(crate) fn is_lost(&self, node: NodeId) -> bool {
-        self.state().machines[node.index()].damage.is_lost
+        self.state().is_gone(node)
     }
 
     pub(crate) fn add_alias(&self, node: NodeId, name: &str) {
@@ -277,10 +282,13 @@ impl SharedRun {
             self.heal_without_clients().await;
         }
         self.until(|state| {
-            let is_calm = state.faults.healed && !state.service.is_rolling_out();
+            let is_changing = state.service.is_rolling_out() || state.membership.is_changing();
             // `await_stable` waits for the nodes that have exited.
-            let mut others = state.machines.iter().filter(|machine| machine.stable_time.is_none());
-            is_calm && others.all(Machine::is_started)
+            let is_started = |(node, machine): (_, &Machine)| {
+                machine.is_started() || machine.stable_time.is_some() || state.is_gone(node)
+            };
+            let mut machines = (0..).map(NodeId).zip(&state.machines);
+            state.faults.healed && !is_changing && machines.all(is_started)
         })
         .await;
         let recovered = self
@@ -360,6 +368,11 @@ impl State {
     /// Returns the machines of a node's group, including itself.
     pub(super) fn members(&self, node: NodeId) -> Vec<NodeId> {
         roles::members(self.names.iter(), &self.names[node.index()].0)
+    }
+
+    /// Returns whether nothing is expected of a node, because it is lost or may have left.
+    pub(super) fn is_gone(&self, node: NodeId) -> bool {
+        self.machines[node.index()].damage.is_lost || self.membership.is_absent(node)
     }
 
     /// Creates the clients' machines.

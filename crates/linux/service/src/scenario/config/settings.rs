@@ -75,12 +75,14 @@ pub(crate) enum Rule {
     WholeStrings,
     /// A preemption that an edit has moved is searched for, and is no drift.
     AnchoredPreemptions,
+    /// A system's machines get `TRIBUNAL_MEMBERS`, which moves their stacks.
+    MemberNames,
 }
 
 impl Rule {
     fn first_revision(self) -> u32 {
         match self {
-            Self::WholeStrings | Self::AnchoredPreemptions => 7,
+            Self::WholeStrings | Self::AnchoredPreemptions | Self::MemberNames => 7,
             Self::FinalChecks => 6,
             Self::SamplesEveryServer | Self::DeferredTexts => 5,
             Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,

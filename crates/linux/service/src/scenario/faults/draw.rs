@@ -19,6 +19,9 @@ pub(crate) const FIRST_ID: u32 = 50_000;
 const SHORT_START: Duration = Duration::from_millis(20);
 /// Small buffers hide no other bug, so one in this many cases has them beside its other faults.
 const SMALL_BUFFERS_ONE_IN: u64 = 4;
+/// The percentage of cases with a replacement. A Rust test runs far more cases than a system.
+const SYSTEM_REPLACEMENTS: u64 = 60;
+const RUST_REPLACEMENTS: u64 = 30;
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
@@ -34,7 +37,8 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
         case.network = case.network.calm();
     }
     let mut kinds = ServiceKind::ALL.to_vec();
-    kinds.retain(|kind| *kind != ServiceKind::SmallBuffers);
+    // `draw` adds these two beside any others.
+    kinds.retain(|kind| !matches!(kind, ServiceKind::SmallBuffers | ServiceKind::Replace));
     kinds.retain(|kind| !victims(case, service, *kind).is_empty());
     let has_others = !service.faults.without(Faults::SERVICE).is_empty();
     if kinds.is_empty() || has_others && rng.below(2) == 0 {
@@ -86,6 +90,15 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], s
             drawer.add_kind(node, ServiceKind::SmallBuffers);
         }
     }
+
+    let members = victims(drawer.case, service, ServiceKind::Replace);
+    let is_only_kind = service.faults == Faults::NONE.with(ServiceKind::Replace);
+    let is_system = service.options.client_kind.is_system();
+    let share = if is_system { SYSTEM_REPLACEMENTS } else { RUST_REPLACEMENTS };
+    if members.len() > 1 && (is_only_kind || drawer.rng.below(100) < share) {
+        let node = pick(&mut drawer.rng, &members);
+        drawer.add_kind(node, ServiceKind::Replace);
+    }
 }
 
 struct Drawer<'a> {
@@ -111,6 +124,9 @@ impl Drawer<'_> {
                 return self.add(node, (None, ms(0)), Effect::SmallBuffers);
             }
             ServiceKind::Wipe => (Effect::Wipe, reach),
+            ServiceKind::Replace => {
+                (Effect::Replace { away: pick(rng, &[ms(0), ms(300), ms(2000)]) }, reach)
+            }
             ServiceKind::Reset | ServiceKind::HalfOpen => {
                 use Phase::{Accepted, Open, Reply, Request};
                 let (lost, cut) = (Reply { bytes: 0 }, Reply { bytes: rng.below(1 << 16) as u32 });

@@ -64,6 +64,12 @@ pub(crate) enum Effect {
     Wipe,
     /// Gives the machine's later connections small buffers.
     SmallBuffers,
+    /// Makes the machine leave its cluster, and join again with its initial disk.
+    Replace {
+        /// How long it stays away once it has left, unless the heal comes first.
+        #[serde(with = "humantime_serde")]
+        away: Duration,
+    },
 }
 
 impl Effect {
@@ -79,6 +85,7 @@ impl Effect {
             Self::StalledSync { .. } => ServiceKind::StalledSync,
             Self::Wipe => ServiceKind::Wipe,
             Self::SmallBuffers => ServiceKind::SmallBuffers,
+            Self::Replace { .. } => ServiceKind::Replace,
         }
     }
 
@@ -111,6 +118,7 @@ impl Effect {
             Self::StalledSync { .. } => format!("syncs of {name} stall"),
             Self::Wipe => format!("restart of {name} with its initial disk"),
             Self::SmallBuffers => format!("small buffers for the sockets of {name}"),
+            Self::Replace { .. } => format!("replacement of {name}"),
         }
     }
 
@@ -124,6 +132,7 @@ impl Effect {
                 phases.map(|phase| Self::Break { phase, nth: nth.min(1), breakage }).collect()
             }
             Self::NewAddress { .. } => vec![Self::NewAddress { down: Duration::ZERO }],
+            Self::Replace { .. } => vec![Self::Replace { away: Duration::ZERO }],
             Self::EarlyCrash { change, .. } => {
                 vec![Self::EarlyCrash { change, loses_power: false }]
             }

@@ -1,0 +1,59 @@
+//! What a campaign has shown of a cluster's changes of members, and of its digests.
+
+use super::rules::{Campaign, Reason};
+use super::{Count, Fact};
+use explorer::story::plural;
+use serde_json::{Value, json};
+
+const COMPARED: Fact = Fact::Digests { are_compared: true };
+const UNCOMPARED: Fact = Fact::Digests { are_compared: false };
+
+impl Campaign<'_> {
+    /// Returns a reason if a change of the members has never ended.
+    pub(super) fn unfinished_changes(&self) -> Option<Reason> {
+        self.totals.facts.iter().find_map(|(fact, Count { cases, seed })| {
+            let Fact::Unreplaced(last) = fact else { return None };
+            let text = format!(
+                "in {}, a change of the members still failed two minutes after the faults. Either \
+                 the cluster is stuck, or the change is not safe to repeat. Its last attempt: {last}",
+                plural(*cases as usize, "case")
+            );
+            self.unless_intended("replace", *seed, text)
+        })
+    }
+
+    /// Returns a reason if most cases had nothing to compare.
+    pub(super) fn uncompared_digests(&self) -> Option<Reason> {
+        let Count { cases, seed } = *self.totals.facts.get(&UNCOMPARED)?;
+        let all = cases + self.totals.cases(&COMPARED);
+        let text = format!("in {cases} of {all} cases, `digest` worked on fewer than two servers");
+        self.unless_intended("digest", seed, text).filter(|_| 2 * cases > all)
+    }
+
+    /// Returns report lines that count the changes of members, and the comparisons of digests.
+    pub(crate) fn cluster_lines(&self) -> Vec<String> {
+        let all = plural(self.report.cases as usize, "case");
+        let counted = [
+            (Fact::Replaced, "replaced a member"),
+            (Fact::Removed, "removed a member"),
+            (COMPARED, "compared the servers' digests"),
+        ];
+
+        let reached = counted.iter().filter(|(fact, _)| self.totals.cases(fact) > 0);
+        reached
+            .map(|(fact, what)| format!("  {what} in {} of {all}", self.totals.cases(fact)))
+            .collect()
+    }
+
+    /// Returns the numbers of cases with each change of members, as JSON.
+    pub(crate) fn members_json(&self) -> Value {
+        let [replaced, removed] =
+            [Fact::Replaced, Fact::Removed].map(|fact| self.totals.cases(&fact));
+        json!({ "replaced": replaced, "removed": removed })
+    }
+
+    /// Returns the number of cases that have compared digests.
+    pub(crate) fn compared_digests(&self) -> u64 {
+        self.totals.cases(&COMPARED)
+    }
+}

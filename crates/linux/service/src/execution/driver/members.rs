@@ -1,0 +1,47 @@
+//! Replaces the members of a cluster, with the commands of a `tribunal.toml`.
+
+use super::{Driver, Operator};
+use crate::execution::state::SharedRun;
+use crate::scenario::config::Rule;
+use node::NodeId;
+
+/// The controls for replacing the members of a cluster.
+#[derive(Clone, Copy)]
+pub struct MembersHandle<'a> {
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for replacing the members of a cluster.
+    pub fn members(&self) -> MembersHandle<'_> {
+        MembersHandle { shared: &self.shared }
+    }
+}
+
+impl MembersHandle<'_> {
+    /// Lets the fault `replace` hit a machine, and the others of its group.
+    pub fn allow_leaving(self, node: NodeId) {
+        self.shared.allow_leaving(node);
+    }
+
+    /// Returns the value of [`MEMBERS`](super::MEMBERS) for a machine's group, unless the case is
+    /// older than that variable.
+    pub fn names(self, node: NodeId) -> Option<String> {
+        let state = self.shared.state();
+        state.settings().follows(Rule::MemberNames).then(|| state.current_members(node))
+    }
+
+    /// Carries out the case's replacement, if it has one.
+    pub async fn operate<T>(self, operator: &impl Operator) -> T {
+        self.shared.operate(operator).await;
+        std::future::pending().await
+    }
+
+    /// Makes a member leave and join at the end of the first run, without starting it again.
+    ///
+    /// # Errors
+    /// Quotes the last attempt at a change that has never succeeded.
+    pub async fn rehearse(self, operator: &impl Operator, member: NodeId) -> Result<(), String> {
+        self.shared.rehearse(operator, member).await
+    }
+}

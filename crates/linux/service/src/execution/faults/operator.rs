@@ -1,0 +1,261 @@
+//! Replaces a member of a cluster, as a careful operator would.
+//!
+//! 1. It waits for the members whose disks a fault has hit. One of them may be about to be lost,
+//!    and a cluster of three cannot do without two.
+//! 2. It repeats `leave` on one server after another, and stops the member.
+//! 3. After the fault's time, or at the heal, it repeats `join`.
+//! 4. It starts the member on its initial disk, and waits until that is ready.
+//!
+//! The operator works on the body's machine, which no fault affects. A change that keeps failing
+//! long after the heal is given up. That may be a bug of the system or of the test's command, so it
+//! only makes the campaign's verdict unknown. The case goes on, to see whether clients are served.
+
+use crate::evidence::Fact;
+use crate::execution::findings::panics::block_on;
+use crate::execution::state::membership::Stage;
+use crate::execution::state::{SharedRun, State};
+use crate::scenario::roles::ADMIN_TIMEOUT;
+use crate::workload::{Change, ChangeKind, Failure, MemberChange};
+use explorer::output::one_line;
+use node::NodeId;
+use std::time::Duration;
+use tokio::runtime::Builder;
+use tokio::time::{sleep, timeout};
+use world::EventKind;
+use world::parts::nanos;
+
+/// How long a change may keep failing without faults. A failover may still be under way.
+const PATIENCE: Duration = Duration::from_secs(120);
+/// The first and the longest pause once every server has had an attempt.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const MAX_PAUSE: Duration = Duration::from_secs(4);
+
+/// One attempt at a change.
+#[derive(Clone, Copy)]
+pub struct Step {
+    /// Whether the member leaves or joins.
+    pub kind: ChangeKind,
+    /// The machine that does.
+    pub member: NodeId,
+    /// The member to ask.
+    pub server: NodeId,
+}
+
+/// The parts of a replacement that differ between a Rust test and a `tribunal.toml`.
+pub trait Operator {
+    /// Returns whether the test says how a member joins.
+    fn can_join(&self, member: NodeId) -> bool;
+
+    /// Makes one attempt. An error completes a sentence about it, as in "ends with status 1".
+    fn attempt(&self, step: Step) -> impl Future<Output = Result<(), String>>;
+
+    /// Waits until a machine is ready, or lost.
+    fn await_ready(&self, node: NodeId) -> impl Future<Output = ()>;
+}
+
+impl SharedRun {
+    /// Waits for the case's replacement, and carries it out.
+    pub(in crate::execution) async fn operate(&self, operator: &impl Operator) {
+        self.until(|state| state.membership.is_changing()).await;
+        let member = self.state().replacement().node;
+
+        self.await_damaged(operator, member).await;
+        let outcome = if self.state().can_spare(member) {
+            Some(self.replace(operator, member).await.map_or_else(Fact::Unreplaced, |fact| fact))
+        } else {
+            None
+        };
+        self.state().end_replacement(outcome);
+    }
+
+    async fn replace(&self, operator: &impl Operator, member: NodeId) -> Result<Fact, String> {
+        self.leave(operator, member).await?;
+        if !operator.can_join(member) {
+            return Ok(Fact::Removed);
+        }
+
+        let is_due = |state: &State| state.membership.stage(member) == Some(Stage::Joining);
+        self.until(|state| is_due(state) || state.faults.healed).await;
+        self.repeat(operator, ChangeKind::Join, member).await?;
+
+        self.state().start_member();
+        self.perform_deferred();
+        operator.await_ready(member).await;
+        Ok(Fact::Replaced)
+    }
+
+    /// Tries the commands in the first run, where a failure is a mistake in the test.
+    pub(in crate::execution) async fn rehearse(
+        &self,
+        operator: &impl Operator,
+        member: NodeId,
+    ) -> Result<(), String> {
+        let fault = self.state().script.take_id();
+        self.state().order_replacement(member, fault);
+
+        self.leave(operator, member).await?;
+        if operator.can_join(member) {
+            self.repeat(operator, ChangeKind::Join, member).await?;
+        }
+        Ok(())
+    }
+
+    async fn leave(&self, operator: &impl Operator, member: NodeId) -> Result<(), String> {
+        self.state().begin_leaving();
+        self.repeat(operator, ChangeKind::Leave, member).await?;
+
+        self.state().stop_member();
+        self.perform_deferred();
+        self.poll(|| self.state().machines[member.index()].stopping.is_none()).await;
+        Ok(())
+    }
+
+    /// Waits until the other members that might be lost are all ready at once.
+    async fn await_damaged(&self, operator: &impl Operator, member: NodeId) {
+        let mut checked = Vec::new();
+        loop {
+            let damaged = self.state().damaged_peers(member);
+            if damaged == checked && damaged.iter().all(|(_, process)| process.is_some()) {
+                return;
+            }
+
+            for &(node, _) in &damaged {
+                let is_settled = |state: &State| state.machines[node.index()].is_started();
+                self.until(is_settled).await;
+                operator.await_ready(node).await;
+            }
+            checked = damaged;
+        }
+    }
+
+    /// Repeats a change until it succeeds. An error quotes its last attempt.
+    async fn repeat(
+        &self,
+        operator: &impl Operator,
+        kind: ChangeKind,
+        member: NodeId,
+    ) -> Result<(), String> {
+        let mut pause = FIRST_PAUSE;
+        let mut deadline = None;
+        let mut last = format!("`{}` has no server to ask", kind.name());
+
+        loop {
+            let servers = self.state().servers_for(member);
+            for server in servers {
+                let attempt = operator.attempt(Step { kind, member, server });
+                let too_slow = || Err(format!("gets no answer within {ADMIN_TIMEOUT:?}"));
+                let result = timeout(ADMIN_TIMEOUT, attempt).await.unwrap_or_else(|_| too_slow());
+
+                let mut state = self.state();
+                let outcome = result.as_ref().map_or_else(|why| one_line(why), |()| "ok".into());
+                last = format!("`{}` at {}: {outcome}", kind.name(), state.name(server));
+                state.note_replacement(EventKind::Mark, last.clone());
+                if result.is_ok() {
+                    return Ok(());
+                }
+            }
+
+            let is_calm = self.state().faults.healed || self.state().case.is_none();
+            let now = kernel::now();
+            if is_calm && now >= *deadline.get_or_insert(now + nanos(PATIENCE)) {
+                return Err(last);
+            }
+            sleep(pause).await;
+            pause = MAX_PAUSE.min(2 * pause);
+        }
+    }
+
+    /// Gives a Rust test's group one of its closures. The first starts the operator.
+    pub(crate) fn on_change(&self, node: NodeId, kind: ChangeKind, change: Change) {
+        if kind == ChangeKind::Leave {
+            self.allow_leaving(node);
+        }
+
+        let mut state = self.state();
+        let is_first = state.membership.changes.is_empty();
+        let group = state.names[node.index()].0.clone();
+        state.membership.changes.insert((group, kind), change);
+        drop(state);
+
+        if is_first {
+            let operator = Closures(self.clone());
+            kernel::start(kernel::Id::TEST, move || {
+                block_on(&mut Builder::new_current_thread(), operator.0.operate(&operator));
+            });
+        }
+    }
+
+    pub(in crate::execution) fn allow_leaving(&self, node: NodeId) {
+        let State { groups, names, .. } = &mut *self.state();
+        let group = groups.iter_mut().find(|group| group.name == names[node.index()].0);
+        group.into_iter().for_each(|group| group.may_leave = true);
+    }
+
+    pub(crate) fn has_joined(&self, node: NodeId) -> bool {
+        self.state().membership.stage(node) == Some(Stage::Joined)
+    }
+}
+
+impl State {
+    /// Returns the other members that `may_lose` could still excuse, each with its incarnation if
+    /// it is running.
+    fn damaged_peers(&self, member: NodeId) -> Vec<(NodeId, Option<u32>)> {
+        let mut peers = self.members(member);
+        peers.retain(|peer| *peer != member && self.is_damaged(*peer) && !self.is_gone(*peer));
+        peers.retain(|peer| self.allowance(*peer) > 0);
+
+        let process = |peer: NodeId| {
+            let machine = &self.machines[peer.index()];
+            (peer, machine.up.then_some(machine.incarnation))
+        };
+        peers.into_iter().map(process).collect()
+    }
+
+    /// Returns whether a member can leave without exceeding `may_lose`.
+    fn can_spare(&self, member: NodeId) -> bool {
+        !self.is_protected(member) && !self.is_gone(member)
+    }
+
+    /// Returns the members that might carry out a change. The one that leaves comes last, because
+    /// it may exit before it answers, but it may also be the only one that is allowed to.
+    fn servers_for(&self, member: NodeId) -> Vec<NodeId> {
+        let mut servers = self.members(member);
+        servers.retain(|server| {
+            let machine = &self.machines[server.index()];
+            machine.up && machine.host.paused.is_none()
+        });
+        servers.sort_by_key(|server| *server == member);
+        servers
+    }
+}
+
+/// The operator of a Rust test.
+struct Closures(SharedRun);
+
+impl Closures {
+    fn change(&self, member: NodeId, kind: ChangeKind) -> Option<Change> {
+        let state = self.0.state();
+        state.membership.changes.get(&(state.names[member.index()].0.clone(), kind)).cloned()
+    }
+}
+
+impl Operator for Closures {
+    fn can_join(&self, member: NodeId) -> bool {
+        self.change(member, ChangeKind::Join).is_some()
+    }
+
+    async fn attempt(&self, Step { kind, member, server }: Step) -> Result<(), String> {
+        let change = self.change(member, kind).expect("the test has this closure");
+        let index = self.0.state().members(member).partition_point(|other| *other < member);
+        let (member, server) = (self.0.address(member), self.0.address(server));
+
+        let result = change(MemberChange { member, index, server }).await;
+        result.map_err(|(Failure::Fail(why) | Failure::Info(why))| why)
+    }
+
+    /// A Rust test has no sign of readiness, so this allows for its `startup_time`.
+    async fn await_ready(&self, node: NodeId) {
+        let ready_at = self.0.state().machines[node.index()].ready_at;
+        sleep(Duration::from_nanos(ready_at.saturating_sub(kernel::now()))).await;
+    }
+}

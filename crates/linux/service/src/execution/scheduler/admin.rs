@@ -1,0 +1,83 @@
+//! Runs a test's `admin` commands in a tour, and aims faults at them.
+//!
+//! Maintenance goes wrong in two ways. It may be interrupted while it has only half of the latest
+//! update, so one such command follows an update at once, and the round's fault hits it. Or it may
+//! leave a member behind, so another runs while the victim is out.
+
+use super::calls::AddedCall;
+use super::sample::Sample;
+use super::style::Aim;
+use super::{Scheduler, odds};
+use crate::execution::state::State;
+use crate::kinds::pick;
+use crate::scenario::roles::{ADMIN_TIMEOUT, CallRole as Role};
+use node::NodeId;
+use world::Kind;
+use world::parts::nanos;
+
+impl Scheduler {
+    /// Picks one of the test's commands with these odds, if it has any.
+    pub(super) fn pick_admin(&mut self, odds: odds::Percent) -> Option<Role> {
+        let name = self.pick(self.shared.options().admin)?;
+        self.chance(odds).then_some(Role::Admin(name))
+    }
+
+    /// Makes an update and then runs a command, during or after which the victim is taken out.
+    pub(super) async fn strike_admin(
+        &mut self,
+        role: Role,
+        victim: NodeId,
+        fault: Kind,
+    ) -> Option<usize> {
+        let aim = pick(&mut self.rng, &[Aim::Syscall, Aim::InFlight, Aim::AfterReply]);
+        if aim != Aim::AfterReply && !self.admin_samples.contains_key(&role) {
+            self.administer(role, victim).await;
+        }
+
+        self.ask(Role::Update, victim).await;
+        let Some(call) = self.call_admin(role, victim).await else {
+            return self.strike_now(victim, fault).await;
+        };
+
+        match self.admin_samples.get(&role).copied() {
+            Some(sample) if aim != Aim::AfterReply => {
+                self.strike_during(call, victim, Some(sample), aim, victim, fault).await
+            }
+            _ => {
+                self.await_admin(role, call).await;
+                self.strike_now(victim, fault).await
+            }
+        }
+    }
+
+    /// Sometimes runs a command on the servers that are left.
+    pub(super) async fn administer_rest(&mut self) {
+        if let Some(role) = self.pick_admin(odds::ADMIN_WHILE_OUT) {
+            let server = self.server();
+            self.administer(role, server).await;
+        }
+    }
+
+    async fn administer(&mut self, role: Role, server: NodeId) {
+        if let Some(call) = self.call_admin(role, server).await {
+            self.await_admin(role, call).await;
+        }
+    }
+
+    /// Adds a command's call, which does not use up one of the round's.
+    async fn call_admin(&mut self, role: Role, server: NodeId) -> Option<AddedCall> {
+        self.calls_left += 1;
+        self.call(role, server).await
+    }
+
+    /// Waits for a command. Unlike an operation's, its result says nothing about who leads.
+    async fn await_admin(&mut self, role: Role, call: AddedCall) {
+        let end = |state: &State| state.clients.queues.ends.get(&call.id).copied();
+        self.until(nanos(ADMIN_TIMEOUT), |state| end(state).is_some()).await;
+
+        if let Some((ended_at, true)) = end(&self.shared.state()) {
+            let sample = Sample { to: call.to, begun_at: call.at, took: ended_at - call.at };
+            self.admin_samples.insert(role, sample);
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The round of a tour that replaces a member.
+//!
+//! The member leaves amid an update, and the rest have an ordinary round without it. That restarts
+//! a server whose log has the change. Then the member joins, and still gets its own turn.
+//!
+//! The round only chooses the fault's times. `faults::operator` does the rest, also in a replay.
+
+use super::faults::length_until_soon;
+use super::{MILLISECOND, Scheduler, odds};
+use crate::execution::state::State;
+use crate::execution::state::agenda::Due;
+use crate::execution::state::membership::Stage;
+use crate::scenario::faults::Effect;
+use crate::scenario::roles::CallRole as Role;
+use node::NodeId;
+use std::time::Duration;
+use world::parts::{ServiceKind, nanos};
+
+/// How long a member that is hit during a change stays out, at most.
+const BRIEF_OUTAGE: u64 = 1500 * MILLISECOND;
+
+impl Scheduler {
+    /// Picks the member to replace, if the case has that fault.
+    fn pick_member(&mut self) -> Option<NodeId> {
+        let mut members = self.available();
+        members.retain(|node| {
+            let state = self.shared.state();
+            state.group(*node).is_some_and(|group| group.allows(ServiceKind::Replace))
+                && !state.is_protected(*node)
+        });
+
+        let leader = self.likely_leader().filter(|leader| members.contains(leader));
+        leader.filter(|_| self.chance(odds::REPLACE_LEADER)).or_else(|| self.pick(&members))
+    }
+
+    pub(super) async fn replacement_round(&mut self) {
+        let Some(member) = self.pick_member() else { return };
+        self.refill_calls();
+
+        let away = Duration::from_nanos(self.limit);
+        self.add_own(member, Effect::Replace { away }).await;
+        let has_left = |state: &State| state.membership.is_stopped(member);
+        self.accompany(member, |state| has_left(state) || !state.membership.is_changing()).await;
+
+        if has_left(&self.shared.state()) {
+            self.persist(Role::Update).await;
+            self.administer_rest().await;
+            self.next_round().await;
+        }
+
+        self.refill_calls();
+        self.decide(State::recall_member).await;
+        self.accompany(member, |state| !state.membership.is_changing()).await;
+
+        if self.shared.has_joined(member) {
+            self.ask(Role::Read, member).await;
+            self.persist(Role::Update).await;
+            self.grant_turn(member);
+        }
+    }
+
+    /// Makes an update beside a change, sometimes hits another member, and waits for the change.
+    async fn accompany(&mut self, member: NodeId, is_done: impl Fn(&State) -> bool) {
+        let server = self.server();
+        self.call(Role::Update, server).await;
+
+        let mut others = self.available();
+        others.retain(|node| *node != member);
+        if let Some(other) = self.pick(&others).filter(|_| self.chance(odds::HIT_CHANGE))
+            && let Some(kind) = self.pick(&self.kinds_for(other))
+        {
+            let delay = self.rng.below(4 * self.usual_time());
+            self.sleep(delay).await;
+            let fault = self.outage(kind, other);
+            self.strike_now(other, fault).await;
+
+            let length = self.rng.below(BRIEF_OUTAGE);
+            self.sleep(length).await;
+            self.recover(|_| true).await;
+        }
+
+        let wait = self.failover_wait();
+        self.until(wait, is_done).await;
+    }
+}
+
+impl State {
+    /// Shortens a member's time away, so that it ends in a moment, or as soon as it has left.
+    fn recall_member(&mut self) {
+        let Some(replacement) = self.membership.replacement else { return };
+        let away = replacement.left_at.map_or(Duration::ZERO, length_until_soon);
+
+        let nodes = self.case.iter_mut().flat_map(|case| &mut case.nodes);
+        let faults = nodes.flat_map(|node| &mut node.faults);
+        for fault in faults.filter(|fault| fault.id == replacement.fault) {
+            fault.effect = Effect::Replace { away };
+        }
+
+        if let Some(left_at) = replacement.left_at.filter(|_| replacement.stage == Stage::Away) {
+            self.agenda.add(left_at + nanos(away), Due::Rejoin);
+        }
+    }
+}

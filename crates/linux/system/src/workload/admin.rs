@@ -1,0 +1,106 @@
+//! Runs an operator's commands: those of `[workload.admin]`, `leave` and `join`.
+//!
+//! They change no data, so they stay out of the history, and only their exit statuses count.
+
+use super::Run;
+use super::uncounted::Uncounted;
+use node::NodeId;
+use service::Failure;
+use service::driver::{
+    ADMIN_TIMEOUT, ChangeKind, Driver, Event, Operation, Operator, Role, Step, Turn,
+};
+use std::process::Command;
+
+/// An operation that ends with an unknown outcome if its client is killed first.
+struct Open<'a> {
+    driver: &'a Driver,
+    operation: Option<Operation>,
+    result: Result<String, Failure>,
+}
+
+impl Drop for Open<'_> {
+    fn drop(&mut self) {
+        if let Some(operation) = self.operation.take() {
+            self.driver.calls().end(operation, self.result.clone());
+        }
+    }
+}
+
+impl Run<'_> {
+    /// Runs an `admin` command on a client's machine, for one of that client's calls.
+    pub(super) async fn administer(
+        &self,
+        client: u16,
+        turn: Option<Turn>,
+        name: &'static str,
+        server: NodeId,
+    ) {
+        let (driver, by) = (self.driver, Role::Client(client));
+        let script = self.workload.admin.iter().find(|(key, _)| key.get_ref() == name);
+        let command = self.command_at(script.expect("the name is from the file").1, server);
+
+        let text = format!("{name} at {}", driver.name(server));
+        let operation = Some(driver.calls().begin(Some(client), turn, text));
+        let killed = Err(Failure::Info(format!("{name} ends with its client")));
+        let mut open = Open { driver, operation, result: killed };
+        driver.evidence().report(Event::Attempt { by, kind: Some(name.to_owned()) });
+
+        let result = self.exit_status(name, Some(client), &command).await;
+        self.note_result(name, 0, result.as_ref().err());
+        open.result = match result {
+            Ok(()) => {
+                driver.evidence().report(Event::Success { by, kind: name.to_owned() });
+                Ok(name.to_owned())
+            }
+            Err(why) => Err(Failure::Info(format!("{name} {}", why.text))),
+        };
+    }
+
+    async fn exit_status(
+        &self,
+        key: &str,
+        client: Option<u16>,
+        command: &Command,
+    ) -> Result<(), Uncounted> {
+        let recorded = self.driver.commands().exec_recorded(client, command);
+        let is_read = false;
+        self.await_end(key, ADMIN_TIMEOUT, is_read, recorded).await?.check_status()
+    }
+
+    /// Checks in the first run that a member can leave and join.
+    pub(super) async fn rehearse_changes(&self) -> Result<(), String> {
+        let servers = self.driver.calls().servers();
+        let Some(&member) = servers.last().filter(|_| self.workload.leave.is_some()) else {
+            return Ok(());
+        };
+
+        let name = self.driver.name(member);
+        let explain = |last| {
+            format!("{name} cannot be replaced even without faults. The last attempt: {last}")
+        };
+        self.driver.members().rehearse(self, member).await.map_err(explain)
+    }
+}
+
+impl Operator for Run<'_> {
+    fn can_join(&self, _: NodeId) -> bool {
+        self.workload.join.is_some()
+    }
+
+    async fn attempt(&self, Step { kind, member, server }: Step) -> Result<(), String> {
+        let script = match kind {
+            ChangeKind::Leave => &self.workload.leave,
+            ChangeKind::Join => &self.workload.join,
+        };
+        let mut command = self.command_at(script.as_ref().expect("the file has this key"), server);
+        command.env("TRIBUNAL_MEMBER", self.driver.name(member));
+
+        self.exit_status(kind.name(), None, &command).await.map_err(|why| why.text)
+    }
+
+    async fn await_ready(&self, node: NodeId) {
+        for member in self.machines.members.iter().filter(|member| member.id == node) {
+            self.machines.await_start(member).await;
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Checks that all servers print the same `digest` in the end.
+//!
+//! A replica may lag, so the servers are asked again until they agree, for up to a minute. Only
+//! *answers* are compared. A pipeline such as `fetch | md5sum` exits with 0 whatever has happened,
+//! so an output is no answer if its command has had an error reply, or has fared worse than on
+//! another server: it has read nothing, or has printed more to standard error.
+
+use super::Run;
+use super::ended::Ended;
+use super::plan::LAG_TIME;
+use super::uncounted::Uncounted;
+use crate::config::file::Script;
+use explorer::Verdict;
+use explorer::output::one_line;
+use node::NodeId;
+use service::driver::{ADMIN_TIMEOUT, Fact, masked};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The first pause between two rounds. Each later one is twice as long.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// How long a server that gives no answer is waited for. A follower may never give one.
+const ANSWER_TIME: Duration = Duration::from_secs(5);
+
+/// The results of asking every server once.
+struct Round {
+    /// The text of each server that has answered.
+    answers: Vec<(NodeId, String)>,
+    /// What each of the others has done instead.
+    failures: Vec<(NodeId, String)>,
+}
+
+impl Round {
+    fn of(results: Vec<(NodeId, Result<Ended, Uncounted>)>) -> Self {
+        let trouble = |ended: &Ended| (!ended.replies.has_any, ended.remarks().words.len());
+        let least =
+            results.iter().filter_map(|(_, result)| result.as_ref().ok()).map(trouble).min();
+
+        let mut round = Self { answers: Vec::new(), failures: Vec::new() };
+        for (server, result) in results {
+            match result {
+                Ok(ended) if Some(trouble(&ended)) == least => {
+                    let text = String::from_utf8_lossy(&ended.output.stdout);
+                    round.answers.push((server, text.into_owned()));
+                }
+                Ok(ended) => round.failures.push((server, ended.printed())),
+                Err(why) => round.failures.push((server, why.text)),
+            }
+        }
+        round
+    }
+
+    fn agrees(&self) -> bool {
+        self.answers.windows(2).all(|pair| pair[0].1 == pair[1].1)
+    }
+
+    /// Returns the index of the first line in which some answers differ.
+    fn first_difference(&self) -> usize {
+        let longest = self.answers.iter().map(|(_, text)| text.lines().count()).max().unwrap_or(0);
+        let differs = |index: &usize| {
+            let line = |text: &'_ str| text.lines().nth(*index).map(str::to_owned);
+            self.answers.windows(2).any(|pair| line(&pair[0].1) != line(&pair[1].1))
+        };
+        (0..longest).find(differs).unwrap_or(0)
+    }
+
+    /// Quotes that line of each answer, and says what the other servers have done.
+    fn describe(&self, run: &Run<'_>) -> String {
+        let index = self.first_difference();
+        let place = if index > 0 { format!(" in line {}", index + 1) } else { String::new() };
+        let quote = |text: &str| match text.lines().nth(index) {
+            Some(line) => format!("prints `{}`{place}", one_line(&masked(line))),
+            None => format!("prints nothing{place}"),
+        };
+
+        let answers = self.answers.iter().map(|(server, text)| (*server, quote(text)));
+        let all = answers.chain(self.failures.iter().cloned());
+        all.map(|(server, what)| format!("\n  on {}, it {what}", run.driver.name(server))).collect()
+    }
+}
+
+impl Run<'_> {
+    /// Compares the digests after the final update.
+    pub(super) async fn compare_digests(&self) -> Verdict {
+        let Some(script) = &self.workload.digest else { return Verdict::Holds };
+        // A cluster that takes no updates need not agree. The check of recovery judges that.
+        if self.lacks_final_update.get() {
+            self.driver.evidence().add_fact(Fact::Digests { are_compared: false });
+            return Verdict::Holds;
+        }
+
+        let round = self.await_agreement(script).await;
+        self.driver.evidence().add_fact(Fact::Digests { are_compared: round.answers.len() > 1 });
+        if round.agrees() {
+            return Verdict::Holds;
+        }
+
+        let message = format!(
+            "`digest` still differs between the servers after a minute{}\n  If a replica may lag \
+             for longer, set `recovery_time` in [workload]",
+            round.describe(self)
+        );
+        Verdict::violated("convergence", "digests differ", message)
+    }
+
+    /// Checks in the first run that healthy servers agree. A text with a server's own name or
+    /// counter would fail every case.
+    pub(super) async fn rehearse_digests(&self) -> Result<(), String> {
+        let Some(script) = &self.workload.digest else { return Ok(()) };
+        sleep(self.workload.recovery_time.map_or(Duration::ZERO, |time| time.0)).await;
+
+        let round = self.await_agreement(script).await;
+        let problem = match round.answers[..] {
+            [] | [_] => "must work on at least two servers",
+            _ if !round.agrees() => "must print only what healthy servers share",
+            [(_, ref text), ..] if text.trim().is_empty() => "must print something",
+            _ => return Ok(()),
+        };
+        Err(format!("`digest` {problem}, but even without faults:{}", round.describe(self)))
+    }
+
+    /// Asks the servers until they agree, or the time is up. Returns the last round.
+    async fn await_agreement(&self, script: &Script) -> Round {
+        let began = self.driver.now();
+        let mut pause = FIRST_PAUSE;
+        let mut has_differed = false;
+
+        loop {
+            let round = self.ask_for_digests(script).await;
+            has_differed |= !round.agrees();
+
+            // A server that has differed must not pass by failing once.
+            let limit = if has_differed { LAG_TIME } else { ANSWER_TIME };
+            if round.agrees() && round.failures.is_empty() || self.driver.now() >= began + limit {
+                return round;
+            }
+            sleep(pause).await;
+            pause *= 2;
+        }
+    }
+
+    async fn ask_for_digests(&self, script: &Script) -> Round {
+        let mut results = Vec::new();
+        for server in self.driver.calls().servers().into_iter().filter(|node| !self.is_lost(*node))
+        {
+            let command = self.command_at(script, server);
+            let recorded = self.driver.commands().exec_recorded(None, &command);
+            let is_read = true;
+            let ended = self.await_end("digest", ADMIN_TIMEOUT, is_read, recorded).await;
+            results.push((server, ended.and_then(|ended| ended.check().map(|()| ended))));
+        }
+        Round::of(results)
+    }
+}

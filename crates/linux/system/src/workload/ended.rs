@@ -1,0 +1,106 @@
+//! Runs one of a cluster's commands, and says how it has ended.
+
+use super::Run;
+use super::looks::Look;
+use super::replies::Replies;
+use super::uncounted::Uncounted;
+use crate::config::file::Script;
+use explorer::output::{describe_output, one_line};
+use node::NodeId;
+use service::driver::{MEMBERS, Recorded, masked};
+use std::process::{Command, Output};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// A command that has ended by itself.
+pub(super) struct Ended {
+    pub(super) output: Output,
+    pub(super) replies: Replies,
+}
+
+impl Ended {
+    pub(super) fn text(&self) -> String {
+        String::from_utf8_lossy(&[&self.output.stderr[..], &self.output.stdout].join(&b'\n')).into()
+    }
+
+    /// Returns the look of all that it has printed.
+    pub(super) fn look(&self) -> Look {
+        Look::of(&self.text())
+    }
+
+    /// Returns the look of what it has printed besides its data.
+    pub(super) fn remarks(&self) -> Look {
+        Look::of(&String::from_utf8_lossy(&self.output.stderr))
+    }
+
+    /// Returns the look of its exit status, its output and its last reply, unless that reply rules
+    /// out a missing key. A filter may print the same for a missing key and for an error.
+    pub(super) fn look_if_missing(&self) -> Option<Look> {
+        let reply = match &self.replies.problem {
+            Some(problem) => problem.not_found?,
+            None => &self.replies.last,
+        };
+        Some(Look::of(&format!("{} {} reply {reply}", self.output.status, self.text())))
+    }
+
+    /// Says on one line what it has printed last.
+    pub(super) fn printed(&self) -> String {
+        let Output { stdout, stderr, .. } = &self.output;
+        let bytes = if stderr.trim_ascii().is_empty() { stdout } else { stderr };
+        match String::from_utf8_lossy(bytes).trim().lines().next_back() {
+            Some(line) => format!("prints `{}`", one_line(&masked(line))),
+            None => "prints nothing".to_owned(),
+        }
+    }
+
+    pub(super) fn check_status(&self) -> Result<(), Uncounted> {
+        if self.output.status.success() {
+            return Ok(());
+        }
+        let reply = self.replies.problem.as_ref().map(|problem| problem.text.clone());
+        let detail = reply.unwrap_or_else(|| self.printed());
+        Err(Uncounted::failed(format!("ends with {}, and {detail}", self.output.status)))
+    }
+
+    /// Checks that neither its exit status nor a reply shows a failure.
+    pub(super) fn check(&self) -> Result<(), Uncounted> {
+        self.check_status()?;
+        self.replies
+            .problem
+            .as_ref()
+            .map_or(Ok(()), |problem| Err(Uncounted::failed(&problem.text)))
+    }
+}
+
+impl Run<'_> {
+    /// Returns the command for a script that is to call a server.
+    pub(super) fn command_at(&self, script: &Script, server: NodeId) -> Command {
+        let mut command = self.command(Some(script.get_ref()));
+        command.env("TRIBUNAL_SERVER", self.driver.name(server));
+        command.envs(self.driver.members().names(server).map(|names| (MEMBERS, names)));
+        command
+    }
+
+    /// Waits for the command with a key of the file, and kills it after `limit`.
+    pub(super) async fn await_end(
+        &self,
+        key: &str,
+        limit: Duration,
+        is_read: bool,
+        command: impl Future<Output = Recorded>,
+    ) -> Result<Ended, Uncounted> {
+        let start = self.driver.now();
+        let too_slow = |_| Uncounted::failed(format!("gets no answer within {limit:?}"));
+        let Recorded { output, connections } = timeout(limit, command).await.map_err(too_slow)?;
+
+        // A shell exits with these if it cannot execute or find a program.
+        if let Some(126 | 127) = output.status.code() {
+            let end = describe_output(&output);
+            let why = format!("`{key}` needs a missing program: it ends with {end}");
+            return self.driver.refuse(why).await;
+        }
+
+        let may_be_cut = self.driver.faults().has_struck_since(start);
+        Ok(Ended { output, replies: Replies::of(&connections, may_be_cut, is_read) })
+    }
+}

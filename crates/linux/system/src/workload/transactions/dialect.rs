@@ -1,0 +1,158 @@
+//! Checks before the faults that a SQL client's output can be trusted, and learns its wording.
+//!
+//! One transaction reads a new list, appends to it twice, and reads it again. A second one reads it
+//! once more, which shows that the first has committed. A third has a mistake, at which the client
+//! must stop with an error. None of them is part of the history, and they have a list of their own.
+
+use super::sql::{self, Sql};
+use super::steps::{Plan, Step};
+use crate::workload::Run;
+use crate::workload::ended::Ended;
+use crate::workload::samples::ELECTION_TIME;
+use explorer::output::one_line;
+use node::NodeId;
+use service::driver::masked;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The key of the first attempt. Those of a case are lower.
+const FIRST_KEY: u64 = 1_000_000;
+/// The values to append. They descend, so that a read which sorts them is noticed.
+const VALUES: [u64; 2] = [2, 1];
+/// The pause once every server has failed.
+const PAUSE: Duration = Duration::from_secs(1);
+
+const BARE_OUTPUT: &str =
+    "It must print only the selected values, as with `psql -At` or `mysql -N`";
+
+/// How a SQL client words its results.
+pub(in crate::workload) struct Dialect {
+    /// What it prints for a list that does not exist, such as `NULL`.
+    missing: String,
+    /// The words that it prints to standard error although all is well.
+    remarks: Vec<String>,
+}
+
+impl Dialect {
+    /// Takes the samples. An error says what the file must change.
+    pub(in crate::workload) async fn learn(run: &Run<'_>) -> Result<Self, String> {
+        let (server, key, ended) = first_commit(run).await?;
+
+        let outputs = sql::outputs_of_reads(&String::from_utf8_lossy(&ended.output.stdout));
+        let Some([missing, _]) = outputs.and_then(|outputs| <[_; 2]>::try_from(outputs).ok())
+        else {
+            return Err(format!(
+                "`run` {} at the end of a transaction. {BARE_OUTPUT}",
+                ended.printed()
+            ));
+        };
+        let dialect = Self { missing, remarks: ended.remarks().words };
+
+        let expected = Vec::from(VALUES.map(|value| value as i64));
+        let lists =
+            dialect.lists(&ended, 2).map_err(|flaw| format!("`run` {flaw}. {BARE_OUTPUT}"))?;
+        let is_new = sql::parse_list(&dialect.missing).is_none_or(|list| list.is_empty());
+        if !is_new || lists[1] != expected {
+            return Err(format!(
+                "`read` must print a list in the order of its appends. But it prints `{}` for a new \
+                 key, and {:?} after appending {expected:?}",
+                one_line(&dialect.missing),
+                lists[1]
+            ));
+        }
+
+        dialect.check_commit(run, server, key, &expected).await?;
+        check_mistake(run, server).await?;
+        Ok(dialect)
+    }
+
+    /// Returns the results of a committed transaction's reads. An error completes a sentence about
+    /// the client.
+    pub(super) fn lists(&self, ended: &Ended, reads: usize) -> Result<Vec<Vec<i64>>, String> {
+        let outputs = sql::outputs_of_reads(&String::from_utf8_lossy(&ended.output.stdout));
+        // A warning may say that the commit is not what it seems.
+        let is_usual = ended.remarks().words == self.remarks;
+        let Some(outputs) = outputs.filter(|outputs| outputs.len() == reads && is_usual) else {
+            return Err(format!("{}, unlike a success", ended.printed()));
+        };
+
+        let parse = |output: &String| match sql::parse_list(output) {
+            _ if *output == self.missing => Ok(Vec::new()),
+            Some(list) => Ok(list),
+            None => Err(format!("prints `{}` for a list", one_line(&masked(output)))),
+        };
+        outputs.iter().map(parse).collect()
+    }
+
+    async fn check_commit(
+        &self,
+        run: &Run<'_>,
+        server: NodeId,
+        key: u64,
+        expected: &[i64],
+    ) -> Result<(), String> {
+        let sql = Sql::of(run.transactions(), &Plan::of(vec![Step::Read { key }]));
+        let deadline = run.driver.now() + ELECTION_TIME;
+
+        // The server may send reads to a replica that lags.
+        loop {
+            let ended = run.execute_sql(None, server, &sql).await.map_err(|why| why.text);
+            let instead = match ended.and_then(|ended| self.lists(&ended, 1)) {
+                Ok(lists) if lists[0] == expected => return Ok(()),
+                Ok(lists) => format!("reads {:?}", lists[0]),
+                Err(why) => why,
+            };
+            if run.driver.now() >= deadline {
+                return Err(format!(
+                    "after a transaction has appended {expected:?}, the next one {instead}"
+                ));
+            }
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+/// Repeats the first transaction until a server accepts it. Returns that server, and the key.
+async fn first_commit(run: &Run<'_>) -> Result<(NodeId, u64, Ended), String> {
+    let deadline = run.driver.now() + ELECTION_TIME;
+    let mut key = FIRST_KEY;
+
+    loop {
+        let mut failures = String::new();
+        for server in run.driver.calls().servers() {
+            // A failed attempt may have taken effect.
+            key += 1;
+            let appends = VALUES.map(|value| Step::Append { key, value });
+            let steps = [&[Step::Read { key }][..], &appends, &[Step::Read { key }]].concat();
+
+            let sql = Sql::of(run.transactions(), &Plan::of(steps));
+            let ended = run.execute_sql(None, server, &sql).await;
+            match ended.and_then(|ended| ended.check().map(|()| ended)) {
+                Ok(ended) => return Ok((server, key, ended)),
+                Err(why) => {
+                    failures += &format!("\n  on {}, `run` {}", run.driver.name(server), why.text)
+                }
+            }
+        }
+
+        if run.driver.now() >= deadline {
+            return Err(format!("no server commits a transaction, even without faults{failures}"));
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Checks that the client stops at an error. Otherwise a failed commit would look like any other.
+async fn check_mistake(run: &Run<'_>, server: NodeId) -> Result<(), String> {
+    let ended = run.execute_sql(None, server, &Sql::with_mistake()).await;
+    let has_stopped = |ended: Ended| {
+        !ended.output.status.success() && !sql::has_passed_commit(&ended.output.stdout)
+    };
+
+    if ended.is_ok_and(has_stopped) {
+        return Ok(());
+    }
+    Err("`run` must stop at its first failed statement, and exit with an error. `psql` needs \
+         `-v ON_ERROR_STOP=1` for that, and `mysql` must not have `--force`"
+        .to_owned())
+}

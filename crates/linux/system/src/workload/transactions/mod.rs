@@ -1,0 +1,147 @@
+//! Runs transactions over lists, with one run of a SQL client such as `psql` for each.
+//!
+//! - `steps`: draws a transaction from a line of the plan
+//! - `sql`: writes it as SQL, and finds its results in the client's output
+//! - `dialect`: checks before the faults that those results can be trusted
+//!
+//! The samples show that the client stops at its first error. So a transaction has committed if the
+//! client has printed the marker after `COMMIT`. It has certainly not if the client has failed
+//! before the marker ahead of `COMMIT`. Any other outcome is unknown.
+
+mod dialect;
+mod sql;
+mod steps;
+
+pub(super) use dialect::Dialect;
+
+use super::Run;
+use super::ended::Ended;
+use super::plan::Line;
+use super::uncounted::{Cause, Uncounted};
+use crate::config::transactions::Transactions;
+use node::NodeId;
+use serde_json::{Value, json};
+use service::driver::{CallRole, Role};
+use sql::Sql;
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::time::Duration;
+use steps::{Plan, Step};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::unix::pipe::pipe;
+use tokio::time::sleep;
+
+/// How long a transaction may take, unless the file has a `call_timeout`. It may wait for locks,
+/// and servers commonly look for a deadlock only after a second.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The function of a transaction in the history.
+const FUNCTION: &str = "txn";
+/// A shell reports a death by a signal with a status above this.
+const MAX_OWN_STATUS: i32 = 128;
+
+/// One transaction of the history.
+pub(super) struct Transaction<'a> {
+    run: &'a Run<'a>,
+    server: NodeId,
+    plan: Plan,
+}
+
+impl<'a> Transaction<'a> {
+    pub(super) fn new(run: &'a Run<'a>, by: Role, line: Line) -> Self {
+        let assignment = line.assignment.expect("a file with transactions has `servers`");
+        let is_update = assignment.role == CallRole::Update;
+
+        let mut plan = Plan::draw(line.number, run.seed_of(line.number), is_update);
+        // Only a read shows the order of a list's appends, or that one is lost.
+        let keys = (by == Role::Final && !is_update).then(|| run.appended_keys());
+        if let Some(keys) = keys.filter(|keys| !keys.is_empty()) {
+            plan = Plan::of(keys.into_iter().map(|key| Step::Read { key }).collect());
+        }
+        Self { run, server: assignment.server, plan }
+    }
+
+    /// Returns the history's line for its start.
+    pub(super) fn invocation(&self) -> String {
+        json!({ "type": "invoke", "f": FUNCTION, "value": self.plan.to_json(&[]) }).to_string()
+    }
+
+    /// Runs it, and returns the history's line for its end.
+    pub(super) async fn perform(&self, client: Option<u16>) -> String {
+        let sql = Sql::of(self.run.transactions(), &self.plan);
+        let ended = self.run.execute_sql(client, self.server, &sql).await;
+        let is_aborted = ended.as_ref().is_ok_and(|ended| {
+            let has_failed =
+                ended.output.status.code().is_some_and(|code| (1..MAX_OWN_STATUS).contains(&code));
+            has_failed && !sql::has_reached_commit(&ended.output.stdout)
+        });
+
+        let result = ended.and_then(|ended| self.lists(&ended));
+        self.run.note_result(FUNCTION, 0, result.as_ref().err());
+        let completion = match result {
+            Ok(lists) => json!({ "type": "ok", "value": self.plan.to_json(&lists) }),
+            Err(why) if is_aborted => json!({ "type": "fail", "error": why.text }),
+            Err(why) => json!({ "type": "info", "error": why.text }),
+        };
+        completion.to_string()
+    }
+
+    /// Returns the result of each read, if the transaction has certainly committed.
+    fn lists(&self, ended: &Ended) -> Result<Vec<Vec<i64>>, Uncounted> {
+        ended.check()?;
+        let dialect = self.run.dialect.get().expect("the samples come before the clients");
+
+        let unfamiliar = |flaw| Uncounted { text: flaw, cause: Cause::Unfamiliar };
+        dialect.lists(ended, self.plan.reads()).map_err(unfamiliar)
+    }
+}
+
+impl Run<'_> {
+    fn transactions(&self) -> &Transactions {
+        self.workload.transactions.as_ref().expect("the file has transactions")
+    }
+
+    /// Returns the keys to which a transaction has tried to append.
+    fn appended_keys(&self) -> BTreeSet<u64> {
+        let history = self.history.borrow();
+        let steps = history.entries.iter().filter_map(|entry| entry.fields["value"].as_array());
+        let key = |step: &Value| step[1].as_u64().filter(|_| step[0] == "append");
+        steps.flatten().filter_map(key).collect()
+    }
+
+    /// Runs the SQL client to its end, and feeds it the statements.
+    async fn execute_sql(
+        &self,
+        client: Option<u16>,
+        server: NodeId,
+        sql: &Sql,
+    ) -> Result<Ended, Uncounted> {
+        let pipe = pipe().and_then(|(writer, reader)| Ok((writer, reader.into_blocking_fd()?)));
+        let (mut writer, reader) = match pipe {
+            Ok(ends) => ends,
+            Err(error) => return self.driver.refuse(format!("no pipe for SQL: {error}")).await,
+        };
+
+        // The reader stays open here, so no write fails. At worst, nobody reads it.
+        let feed = async {
+            _ = writer.write_all(sql.head.as_bytes()).await;
+            if !sql.pause.is_zero() {
+                sleep(sql.pause).await;
+            }
+            _ = writer.write_all(sql.tail.as_bytes()).await;
+            drop(writer);
+            pending().await
+        };
+        let command = self.command_at(&self.transactions().run, server);
+        let recorded = async {
+            tokio::select! {
+                biased;
+                never = feed => never,
+                recorded = self.driver.commands().exec_fed(client, &command, &reader) => recorded,
+            }
+        };
+
+        let limit = self.file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
+        let is_read = true;
+        self.await_end("run", limit + sql.pause, is_read, recorded).await
+    }
+}
