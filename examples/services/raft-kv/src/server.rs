@@ -5,7 +5,7 @@ use crate::network::Network;
 use crate::state::StateMachine;
 use crate::{Connection, Id, Reply, Request, Types, Write};
 use openraft::errors::{ClientWriteError, RaftError};
-use openraft::{Config, Raft, ReadPolicy, SnapshotPolicy};
+use openraft::{ChangeMembers, Config, EmptyNode, Raft, ReadPolicy, SnapshotPolicy};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
@@ -19,6 +19,8 @@ pub struct Settings {
     pub id: Id,
     /// The addresses of all servers, including this one.
     pub members: BTreeMap<Id, SocketAddr>,
+    /// Whether this server was added to a running cluster.
+    pub has_joined: bool,
     /// The directory for the log and the snapshot.
     pub folder: PathBuf,
     /// The number of entries between two snapshots.
@@ -56,7 +58,7 @@ struct Server {
 
 impl Server {
     async fn start(settings: Settings) -> io::Result<Self> {
-        let Settings { id, members, folder, snapshot_every, batch } = settings;
+        let Settings { id, members, has_joined, folder, snapshot_every, batch } = settings;
         let config = Config {
             heartbeat_interval: 100,
             election_timeout_min: 300,
@@ -74,9 +76,9 @@ impl Server {
         let raft = Raft::new(id, config, Network(members.clone()), log, state.clone()).await;
         let raft = raft.map_err(io::Error::other)?;
 
-        // Every server may propose the same members. openraft refuses if it has already started.
+        // Every founder may propose the same members. openraft refuses if it has already started.
         let voters: BTreeSet<Id> = members.keys().copied().collect();
-        if let Err(RaftError::Fatal(error)) = raft.initialize(voters).await {
+        if !has_joined && let Err(RaftError::Fatal(error)) = raft.initialize(voters).await {
             return Err(io::Error::other(error));
         }
         Ok(Self { raft, state, members })
@@ -88,6 +90,10 @@ impl Server {
             let reply = match connection.receive().await? {
                 Request::Get(key) => self.get(&key).await,
                 Request::Write(write) => self.write(write).await,
+                Request::Remove(id) => self.change(ChangeMembers::RemoveVoters([id].into())).await,
+                Request::Add(id) => {
+                    self.change(ChangeMembers::AddVoters([(id, EmptyNode {})].into())).await
+                }
                 Request::Vote(request) => {
                     Reply::Voted(self.raft.vote(request).await.map_err(io::Error::other)?)
                 }
@@ -118,6 +124,16 @@ impl Server {
             Ok(_) => Reply::Written,
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => self.refuse().await,
             // The entry may be in another server's log, and a later leader may commit it.
+            Err(_) => Reply::Unknown,
+        }
+    }
+
+    async fn change(&self, change: ChangeMembers<Id, EmptyNode>) -> Reply {
+        // The leader would remember how far a learner has got, but that server returns empty.
+        let keeps_learner = false;
+        match self.raft.change_membership(change, keeps_learner).await {
+            Ok(_) => Reply::Written,
+            // A change has two steps, and the first may have been committed.
             Err(_) => Reply::Unknown,
         }
     }

@@ -1,12 +1,13 @@
 //! Tests that three servers behave as one key-value store, under the default faults.
 
-use raft_kv::{Connection, Reply, Request, Settings, Write, serve};
+use raft_kv::{Connection, Id, Reply, Request, Settings, Write, serve};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::sleep;
 use tribunal::checkers::models::{KeyValue, KeyValueOp, KeyValueRet};
 use tribunal::checkers::{Verdict, linearizable};
 use tribunal::prelude::{Strategy, prop_oneof};
+use tribunal::service::MemberChange;
 use tribunal::{Client, Failure, Machine, Trial};
 
 #[tribunal::test(calls = 40, marks = ["log truncated", "snapshot installed"])]
@@ -18,10 +19,15 @@ async fn reads_and_writes_are_linearizable(trial: Trial) -> Verdict {
     let servers = trial.nodes("server", 3..=3);
     let members: BTreeMap<_, _> = (1..).zip(servers.iter().map(Machine::address)).collect();
     for (id, server) in (1..).zip(&servers) {
-        let folder = server.folder();
-        let settings = Settings { id, members: members.clone(), folder, snapshot_every, batch };
-        server.serve(move |_| serve(settings.clone()));
+        let (members, machine) = (members.clone(), server.clone());
+        server.serve(move |_| {
+            let (members, has_joined) = (members.clone(), machine.has_joined());
+            let folder = machine.folder();
+            serve(Settings { id, members, has_joined, folder, snapshot_every, batch })
+        });
     }
+    servers[0].on_leave(|change| change_members(change, Request::Remove));
+    servers[0].on_join(|change| change_members(change, Request::Add));
 
     let script = trial.script(request);
     script.clients(3, ops).await;
@@ -49,6 +55,15 @@ fn ops() -> impl Strategy<Value = KeyValueOp> {
         // Unlike a put, an append shows when it is applied twice.
         2 => write().prop_map(|(key, value)| KeyValueOp::Append(key, value)),
     ]
+}
+
+/// Asks one server for a change. If that is not the leader, Tribunal tries the next.
+async fn change_members(change: MemberChange, request: fn(Id) -> Request) -> Result<(), Failure> {
+    let mut connection = Connection::open(change.server).await?;
+    match connection.call(&request(change.index as Id + 1)).await? {
+        Reply::Written => Ok(()),
+        other => Err(Failure::Info(format!("{other:?}"))),
+    }
 }
 
 /// Performs one operation. It repeats only requests that have certainly had no effect.
