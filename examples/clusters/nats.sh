@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Usage: nats.sh HOST create | add NUMBER | read | elect
+# Usage: nats.sh HOST create | add NUMBER | read | elect | remove SERVER
 # Keeps a set of numbers in a stream, with one message on the subject n.NUMBER for each. It stands
 # in for NATS's command-line tool, which Debian does not have.
 set -euo pipefail
@@ -7,7 +7,9 @@ set -euo pipefail
 # A reply goes to every subscriber of its subject, so each call needs its own.
 read -r id </proc/sys/kernel/random/uuid
 exec 3<>"/dev/tcp/$1/4222"
-printf 'CONNECT {"verbose":false}\r\nSUB _INBOX.%s 1\r\n' "$id" >&3
+login=
+[ "$2" != remove ] || login=',"user":"admin","pass":"admin"'
+printf 'CONNECT {"verbose":false%s}\r\nSUB _INBOX.%s 1\r\n' "$login" "$id" >&3
 
 # Sends the text $2 to the subject $1, and sets $reply.
 request() {
@@ -45,5 +47,11 @@ case $2 in
   elect)
     request "$api.LEADER.STEPDOWN.s" ''
     expect '"success"'
+    ;;
+  remove)
+    # A success only means that the removal has been proposed. It is done once this code says that
+    # the server is no member.
+    request "\$JS.API.SERVER.REMOVE" "{\"peer\": \"$3\"}"
+    [[ $reply == *'"err_code":10044'* ]] || { echo "$reply" >&2 && exit 1; }
     ;;
 esac
