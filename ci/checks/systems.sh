@@ -225,7 +225,7 @@ fails_with() { has_signature "$work/report" "$1" || fail "expected '$1': $(<"$wo
 
 # Tests the files of examples/clusters. The verdicts are those of Debian 12's versions.
 check_clusters() {
-  local file recipes=(etcd nats patroni sentinel)
+  local file recipes=(dqlite etcd mariadb nats patroni postgres-{12.3,13.2} sentinel)
   # shellcheck source=/dev/null
   source ci/checks/programs.sh
   provision apt-get install jq strace
@@ -234,12 +234,23 @@ check_clusters() {
   examples/recipes/install.sh --check "${recipes[@]}" || skip "needs the packages of ${recipes[*]}"
   cargo build --bin tribunal --locked
   cp -r examples/clusters "$work"
+  ln -s "$root/examples/recipes" "$work"
   cd "$work/clusters" || return
 
-  for file in etcd.toml:16 etcd-five.toml:8 patroni.toml:4; do
+  for file in etcd-five.toml:8 patroni.toml:4 etcd.toml:100; do
     cluster_is holds "${file%:*}" "${file#*:}"
     fails_over 0.25
   done
+  report "$work/report" '.evidence.members.replaced * 3 >= .cases' >/dev/null ||
+    fail "too few replacements: $(<"$work/output")"
+
+  cluster_is holds etcd-snapshot.toml 8
+
+  for file in postgres-standby.toml mariadb.toml; do cluster_is holds $file 8; done
+  cluster_is violated postgres-serializable.toml 32
+  fails_with "isolation / G2-item"
+  sed s/12.3/13.2/ postgres-serializable.toml >fixed.toml
+  cluster_is holds fixed.toml 24
 
   cluster_is violated sentinel.toml 16 --keep-going
   fails_with "delivery / lost"

@@ -20,9 +20,7 @@ use tokio::net::TcpStream;
 pub enum Request {
     Get(String),
     Write(Write),
-    /// Takes a server out of the cluster. Repeating it changes nothing.
     Remove(Id),
-    /// Puts it back. It must then start with an empty folder, and with `has_joined`.
     Add(Id),
     Vote(VoteRequest<Types>),
     Append(AppendEntriesRequest<Types>),

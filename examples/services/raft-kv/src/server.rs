@@ -19,7 +19,7 @@ pub struct Settings {
     pub id: Id,
     /// The addresses of all servers, including this one.
     pub members: BTreeMap<Id, SocketAddr>,
-    /// Whether this server was added to a running cluster.
+    /// Whether this server was added to a running cluster. It then starts with an empty folder.
     pub has_joined: bool,
     /// The directory for the log and the snapshot.
     pub folder: PathBuf,
@@ -128,6 +128,7 @@ impl Server {
         }
     }
 
+    /// Removes or adds a server. Repeating that changes nothing.
     async fn change(&self, change: ChangeMembers<Id, EmptyNode>) -> Reply {
         // The leader would remember how far a learner has got, but that server returns empty.
         let keeps_learner = false;
