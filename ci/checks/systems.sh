@@ -225,7 +225,7 @@ fails_with() { has_signature "$work/report" "$1" || fail "expected '$1': $(<"$wo
 
 # Tests the files of examples/clusters. The verdicts are those of Debian 12's versions.
 check_clusters() {
-  local file recipes=(dqlite etcd mariadb nats patroni postgres-{12.3,13.2} sentinel)
+  local file seed recipes=(dqlite etcd mariadb nats patroni postgres-{12.3,13.2} sentinel)
   # shellcheck source=/dev/null
   source ci/checks/programs.sh
   provision apt-get install jq strace
@@ -245,6 +245,11 @@ check_clusters() {
     fail "too few replacements: $(<"$work/output")"
 
   cluster_is holds etcd-snapshot.toml 8
+  for seed in {1..16} none; do
+    [ "$seed" != none ] || fail "no case of etcd-snapshot.toml has a snapshot"
+    "$target/debug/tribunal" test etcd-snapshot.toml --seed "$seed" &>"$work/output"
+    ! grep -q "applied snapshot" "$work/output" || break
+  done
 
   for file in postgres-standby.toml mariadb.toml; do cluster_is holds $file 8; done
   cluster_is violated postgres-serializable.toml 32
@@ -264,6 +269,9 @@ check_clusters() {
   cluster_is violated etcd-lease.toml 1
   grep -q "the lease was revoked" "$work/output" || fail "$(<"$work/output")"
   step ./etcd-lease.sh
+  cluster_is violated dqlite.toml 32
+  fails_with linearizable
+  PATH=$PATH:/usr/sbin step ./dqlite-stale-read.sh
   cluster_is violated nats.toml 64
   fails_with "delivery / lost"
   PATH=$PATH:/usr/sbin step ./nats-old-leader.sh

@@ -1,4 +1,4 @@
-//! What a campaign has shown of a cluster's changes of members, and of its digests.
+//! What a campaign has shown of a cluster's changes of members, `admin` commands and digests.
 
 use super::rules::{Campaign, Reason};
 use super::{Count, Fact};
@@ -15,7 +15,7 @@ impl Campaign<'_> {
             let Fact::Unreplaced(last) = fact else { return None };
             let text = format!(
                 "in {}, a change of the members still failed two minutes after the faults. Either \
-                 the cluster is stuck, or the change is not safe to repeat. Its last attempt: {last}",
+                 the cluster is stuck, or the change is not safe to repeat: {last}",
                 plural(*cases as usize, "case")
             );
             self.unless_intended("replace", *seed, text)
@@ -30,7 +30,7 @@ impl Campaign<'_> {
         self.unless_intended("digest", seed, text).filter(|_| 2 * cases > all)
     }
 
-    /// Returns report lines that count the changes of members, and the comparisons of digests.
+    /// Returns report lines that count all those.
     pub(crate) fn cluster_lines(&self) -> Vec<String> {
         let all = plural(self.report.cases as usize, "case");
         let counted = [
@@ -40,9 +40,29 @@ impl Campaign<'_> {
         ];
 
         let reached = counted.iter().filter(|(fact, _)| self.totals.cases(fact) > 0);
-        reached
-            .map(|(fact, what)| format!("  {what} in {} of {all}", self.totals.cases(fact)))
-            .collect()
+        let mut lines = Vec::from_iter(
+            reached.map(|(fact, what)| format!("  {what} in {} of {all}", self.totals.cases(fact))),
+        );
+        for (fact, count) in &self.totals.facts {
+            if let Fact::Unreplaced(last) = fact {
+                let cases = count.cases;
+                lines.push(format!("  unchecked  a replacement, in {cases} of {all}: {last}"));
+            }
+        }
+        lines.extend(self.options.admin.iter().filter_map(|name| self.admin_line(name)));
+        lines
+    }
+
+    /// Counts the runs of an `admin` command. The report has another line for any operation that
+    /// has never succeeded.
+    fn admin_line(&self, name: &str) -> Option<String> {
+        match self.totals.operations.get(name) {
+            None => Some(format!("  not exercised   the command {name:?}: no case ran it")),
+            Some((_, 0, _)) => None,
+            Some((runs, successes, _)) => {
+                Some(format!("  admin    {name:?} succeeded in {successes} of {runs} attempts"))
+            }
+        }
     }
 
     /// Returns the numbers of cases with each change of members, as JSON.

@@ -35,7 +35,8 @@ impl Transactions {
         }
 
         let level = shell_words::quote(self.isolation.get_ref());
-        Check::new(&format!("--txn list-append --isolation={level}"))
-            .or_else(|why| mistake(&self.isolation, why))
+        Check::new(&format!("--txn list-append --isolation={level}")).or_else(|why| {
+            mistake(&self.isolation, why.replace("'--isolation <LEVEL>'", "`isolation`"))
+        })
     }
 }

@@ -40,9 +40,12 @@ impl Run<'_> {
         let command = self.command_at(script.expect("the name is from the file").1, server);
 
         let text = format!("{name} at {}", driver.name(server));
-        let operation = Some(driver.calls().begin(Some(client), turn, text));
+        let operation = driver.calls().begin(Some(client), turn, text);
+        // No checker can cite it, although it may well be the cause.
+        driver.story().relate(operation.id());
+
         let killed = Err(Failure::Info(format!("{name} ends with its client")));
-        let mut open = Open { driver, operation, result: killed };
+        let mut open = Open { driver, operation: Some(operation), result: killed };
         driver.evidence().report(Event::Attempt { by, kind: Some(name.to_owned()) });
 
         let result = self.exit_status(name, Some(client), &command).await;
@@ -74,10 +77,7 @@ impl Run<'_> {
             return Ok(());
         };
 
-        let name = self.driver.name(member);
-        let explain = |last| {
-            format!("{name} cannot be replaced even without faults. The last attempt: {last}")
-        };
+        let explain = |last| format!("a member cannot be replaced even without faults: {last}");
         self.driver.members().rehearse(self, member).await.map_err(explain)
     }
 }

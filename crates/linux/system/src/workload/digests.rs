@@ -15,12 +15,14 @@ use explorer::output::one_line;
 use node::NodeId;
 use service::driver::{ADMIN_TIMEOUT, Fact, masked};
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// The first pause between two rounds. Each later one is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// How long a server that gives no answer is waited for. A follower may never give one.
 const ANSWER_TIME: Duration = Duration::from_secs(5);
+/// A name that no machine can have.
+const MISSING_HOST: &str = "missing.invalid";
 
 /// The results of asking every server once.
 struct Round {
@@ -114,9 +116,23 @@ impl Run<'_> {
             [] | [_] => "must work on at least two servers",
             _ if !round.agrees() => "must print only what healthy servers share",
             [(_, ref text), ..] if text.trim().is_empty() => "must print something",
+            [(_, ref text), ..] if self.digest_of_nobody(script).await.as_ref() == Some(text) => {
+                "must print what $TRIBUNAL_SERVER has, and not the same for a host that is missing"
+            }
             _ => return Ok(()),
         };
-        Err(format!("`digest` {problem}, but even without faults:{}", round.describe(self)))
+        Err(format!("`digest` {problem}. Even without faults:{}", round.describe(self)))
+    }
+
+    /// Returns what the command prints if it cannot reach its server. A pipeline whose first
+    /// command is wrong prints that for every server.
+    async fn digest_of_nobody(&self, script: &Script) -> Option<String> {
+        let mut command = self.command_at(script, *self.driver.calls().servers().first()?);
+        command.env("TRIBUNAL_SERVER", MISSING_HOST);
+
+        let recorded = self.driver.commands().exec_recorded(None, &command);
+        let output = timeout(ANSWER_TIME, recorded).await.ok()?.output;
+        Some(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
     /// Asks the servers until they agree, or the time is up. Returns the last round.

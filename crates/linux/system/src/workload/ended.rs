@@ -16,6 +16,8 @@ use tokio::time::timeout;
 pub(super) struct Ended {
     pub(super) output: Output,
     pub(super) replies: Replies,
+    /// The bytes that it has sent on each of its connections.
+    pub(super) sent: Vec<Vec<u8>>,
 }
 
 impl Ended {
@@ -101,6 +103,8 @@ impl Run<'_> {
         }
 
         let may_be_cut = self.driver.faults().has_struck_since(start);
-        Ok(Ended { output, replies: Replies::of(&connections, may_be_cut, is_read) })
+        let replies = Replies::of(&connections, may_be_cut, is_read);
+        let sent = connections.into_iter().map(|connection| connection.sent).collect();
+        Ok(Ended { output, replies, sent })
     }
 }

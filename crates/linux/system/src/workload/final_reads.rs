@@ -1,28 +1,36 @@
-//! Judges each server's final read of a set.
+//! Judges each server's final read of a set, or of the lists of transactions.
 //!
 //! A checker of sets judges only the last read of a history, so one server that lacks a number
 //! would pass unless it came last. Here each read is judged while it is the last. If a server's
 //! reads stay incomplete, the history ends with the latest of them.
 
 use super::Run;
+use super::transactions::appends::{self, Append};
 use crate::history::History;
 use explorer::Verdict;
 use explorer::output::one_line;
+use explorer::story::plural;
 use node::NodeId;
 use serde_json::Value;
 use serial_oracle::json;
 use std::collections::BTreeMap;
 
+const MAY_LAG: &str = "\n  The read was repeated for a minute. If a replica may lag for longer, set \
+    `recovery_time` in [workload]";
+
 /// The latest final read that each server has answered.
 #[derive(Default)]
 pub(super) struct FinalReads(BTreeMap<NodeId, FinalRead>);
 
+#[derive(Default)]
 struct FinalRead {
     /// The index of its completion in the history.
     entry: usize,
     elements: Vec<Value>,
     /// Whether it lacks a number that was acknowledged or read before.
     is_incomplete: bool,
+    /// The committed appends that it lacks, if it is a transaction.
+    lost_appends: Vec<Append>,
     /// Whether a later read from this server has failed. It may have caught up since.
     is_outdated: bool,
 }
@@ -31,12 +39,20 @@ impl FinalReads {
     /// Records a server's read, which has just succeeded. Returns the other servers that must be
     /// read again, because this one has shown a number that nobody knew of when they answered.
     pub(super) fn add(&mut self, run: &Run<'_>, server: NodeId) -> Vec<NodeId> {
+        let history = run.history.borrow();
+        let entry = history.entries.len() - 1;
+        if run.workload.transactions.is_some() {
+            let lost_appends = appends::lacking(&history);
+            let is_incomplete = !lost_appends.is_empty();
+            let read = FinalRead { entry, is_incomplete, lost_appends, ..FinalRead::default() };
+            self.0.insert(server, read);
+            return Vec::new();
+        }
+
         let Some(check) = run.workload.check.as_ref().filter(|check| check.judges_last_read())
         else {
             return Vec::new();
         };
-        let history = run.history.borrow();
-        let entry = history.entries.len() - 1;
         let elements = history.entries[entry].fields["value"].as_array().cloned();
         let elements = elements.unwrap_or_default();
 
@@ -46,7 +62,7 @@ impl FinalReads {
 
         let judged = check.judge(&history.text(run.driver));
         let is_incomplete = judged.is_ok_and(|judged| is_loss(&judged.verdict));
-        self.0.insert(server, FinalRead { entry, elements, is_incomplete, is_outdated: false });
+        self.0.insert(server, FinalRead { entry, elements, is_incomplete, ..FinalRead::default() });
         behind
     }
 
@@ -96,8 +112,27 @@ impl FinalReads {
         if lost.len() > 1 {
             anomaly.message += &format!(". The last read lacks {} numbers in all", lost.len());
         }
-        anomaly.message += "\n  The read was repeated for a minute. If a replica may lag for \
-            longer, set `recovery_time` in [workload]";
+        anomaly.message += MAY_LAG;
+    }
+
+    /// Checks that no server has lost an append of a committed transaction.
+    pub(super) fn judge_appends(&self, run: &Run<'_>) -> Verdict {
+        let current = self.0.iter().filter(|(_, read)| !read.is_outdated);
+        let mut losses =
+            current.filter_map(|(server, read)| Some((server, read, read.lost_appends.first()?)));
+        let Some((server, read, Append { key, value, call })) = losses.next() else {
+            return Verdict::Holds;
+        };
+
+        run.driver.story().cite(*call);
+        run.driver.story().cite(run.history.borrow().entries[read.entry].call);
+        let message = format!(
+            "a committed transaction has appended {value} to list {key}, which lacks that in the \
+             final read at {}. In all, that read lacks {}{MAY_LAG}",
+            run.driver.name(*server),
+            plural(read.lost_appends.len(), "append")
+        );
+        Verdict::violated("durability", "lost append", message)
     }
 }
 

@@ -239,6 +239,9 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
 
     let is_control = driver.recovery().is_control();
     if verdict.holds() && !is_control {
+        verdict = final_reads.judge_appends(run);
+    }
+    if verdict.holds() && !is_control {
         verdict = run.compare_digests().await;
     }
     if is_control || verdict.holds() {

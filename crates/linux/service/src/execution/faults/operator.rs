@@ -61,7 +61,7 @@ impl SharedRun {
 
         self.await_damaged(operator, member).await;
         let outcome = if self.state().can_spare(member) {
-            Some(self.replace(operator, member).await.map_or_else(Fact::Unreplaced, |fact| fact))
+            Some(self.replace(operator, member).await.unwrap_or_else(Fact::Unreplaced))
         } else {
             None
         };
@@ -128,7 +128,7 @@ impl SharedRun {
         }
     }
 
-    /// Repeats a change until it succeeds. An error quotes its last attempt.
+    /// Repeats a change until it succeeds. An error quotes a recent attempt.
     async fn repeat(
         &self,
         operator: &impl Operator,
@@ -137,7 +137,7 @@ impl SharedRun {
     ) -> Result<(), String> {
         let mut pause = FIRST_PAUSE;
         let mut deadline = None;
-        let mut last = format!("`{}` has no server to ask", kind.name());
+        let mut last = None;
 
         loop {
             let servers = self.state().servers_for(member);
@@ -148,17 +148,24 @@ impl SharedRun {
 
                 let mut state = self.state();
                 let outcome = result.as_ref().map_or_else(|why| one_line(why), |()| "ok".into());
-                last = format!("`{}` at {}: {outcome}", kind.name(), state.name(server));
-                state.note_replacement(EventKind::Mark, last.clone());
+                let (whom, place) = (state.name(member), state.name(server));
+                let text = format!("`{}` of {whom} at {place}: {outcome}", kind.name());
+                state.note_replacement(EventKind::Mark, text.clone());
                 if result.is_ok() {
                     return Ok(());
+                }
+
+                // It is normal for a member to refuse its own removal.
+                if server != member || last.is_none() {
+                    last = Some(text);
                 }
             }
 
             let is_calm = self.state().faults.healed || self.state().case.is_none();
             let now = kernel::now();
             if is_calm && now >= *deadline.get_or_insert(now + nanos(PATIENCE)) {
-                return Err(last);
+                let no_server = || format!("`{}` has no server to ask", kind.name());
+                return Err(last.unwrap_or_else(no_server));
             }
             sleep(pause).await;
             pause = MAX_PAUSE.min(2 * pause);

@@ -53,10 +53,29 @@ impl Scheduler {
         self.accompany(member, |state| !state.membership.is_changing()).await;
 
         if self.shared.has_joined(member) {
+            if self.chance(odds::LEAN_ON_JOINER) {
+                self.lean_on(member).await;
+            }
             self.ask(Role::Read, member).await;
             self.persist(Role::Update).await;
             self.grant_turn(member);
         }
+    }
+
+    /// Takes out the likely leader before any call has given the new member a reason to catch up.
+    async fn lean_on(&mut self, member: NodeId) {
+        let mut others = self.available_servers();
+        others.retain(|node| *node != member);
+        let leader = self.likely_leader().filter(|leader| others.contains(leader));
+        let Some(victim) = leader.or_else(|| self.pick(&others)) else { return };
+        let Some(kind) = self.pick(&self.kinds_for(victim)) else { return };
+
+        let fault = self.outage(kind, victim);
+        self.strike_now(victim, fault).await;
+        self.ask(Role::Read, member).await;
+        self.await_failover().await;
+        self.end_round(victim).await;
+        self.refill_calls();
     }
 
     /// Makes an update beside a change, sometimes hits another member, and waits for the change.

@@ -78,3 +78,5 @@ pub(super) const ROUND_BEFORE_REPLACEMENT: Percent = Percent(30);
 pub(super) const REPLACE_LEADER: Percent = Percent(50);
 /// Another member is briefly taken out while one leaves or joins.
 pub(super) const HIT_CHANGE: Percent = Percent(20);
+/// The likely leader is taken out as soon as the new member is ready.
+pub(super) const LEAN_ON_JOINER: Percent = Percent(35);

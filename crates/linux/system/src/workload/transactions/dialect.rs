@@ -11,7 +11,7 @@ use crate::workload::ended::Ended;
 use crate::workload::samples::ELECTION_TIME;
 use explorer::output::one_line;
 use node::NodeId;
-use service::driver::masked;
+use service::driver::{Fact, masked};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -24,6 +24,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 const BARE_OUTPUT: &str =
     "It must print only the selected values, as with `psql -At` or `mysql -N`";
+const UNREADABLE: &str = "the statements of `run` cannot be read on the network, so no transaction \
+    is known to have aborted, and reads of aborted data go unnoticed. Turn off TLS and compression";
 
 /// How a SQL client words its results.
 pub(in crate::workload) struct Dialect {
@@ -31,6 +33,8 @@ pub(in crate::workload) struct Dialect {
     missing: String,
     /// The words that it prints to standard error although all is well.
     remarks: Vec<String>,
+    /// Whether its statements can be read on the network, unlike with TLS.
+    is_readable: bool,
 }
 
 impl Dialect {
@@ -46,17 +50,23 @@ impl Dialect {
                 ended.printed()
             ));
         };
-        let dialect = Self { missing, remarks: ended.remarks().words };
+        let is_readable = sql::has_sent_commit(&ended.sent);
+        let dialect = Self { missing, remarks: ended.remarks().words, is_readable };
+        if !is_readable {
+            run.driver.evidence().add_fact(Fact::Warning(UNREADABLE.to_owned()));
+        }
 
         let expected = Vec::from(VALUES.map(|value| value as i64));
         let lists =
             dialect.lists(&ended, 2).map_err(|flaw| format!("`run` {flaw}. {BARE_OUTPUT}"))?;
-        let is_new = sql::parse_list(&dialect.missing).is_none_or(|list| list.is_empty());
-        if !is_new || lists[1] != expected {
+        if let Some(list) = sql::parse_list(&dialect.missing).filter(|list| !list.is_empty()) {
+            return Err(format!("`read` must print one list, but prints {list:?} for a new key"));
+        }
+        if lists[1] != expected {
             return Err(format!(
-                "`read` must print a list in the order of its appends. But it prints `{}` for a new \
-                 key, and {:?} after appending {expected:?}",
-                one_line(&dialect.missing),
+                "after appending {expected:?} to a new list, a transaction reads {:?}. `append` \
+                 must create the list and keep its numbers apart, and `read` must print them in \
+                 order",
                 lists[1]
             ));
         }
@@ -64,6 +74,11 @@ impl Dialect {
         dialect.check_commit(run, server, key, &expected).await?;
         check_mistake(run, server).await?;
         Ok(dialect)
+    }
+
+    /// Returns whether a transaction has certainly not committed.
+    pub(super) fn is_aborted(&self, ended: &Ended) -> bool {
+        self.is_readable && !ended.output.status.success() && !sql::has_sent_commit(&ended.sent)
     }
 
     /// Returns the results of a committed transaction's reads. An error completes a sentence about

@@ -3,11 +3,14 @@
 //! - `steps`: draws a transaction from a line of the plan
 //! - `sql`: writes it as SQL, and finds its results in the client's output
 //! - `dialect`: checks before the faults that those results can be trusted
+//! - `appends`: finds the committed appends that a final read lacks
 //!
 //! The samples show that the client stops at its first error. So a transaction has committed if the
-//! client has printed the marker after `COMMIT`. It has certainly not if the client has failed
-//! before the marker ahead of `COMMIT`. Any other outcome is unknown.
+//! client has printed the marker after `COMMIT`. It has certainly not if the client has ended without
+//! sending the marker ahead of `COMMIT`. The output cannot show that, because a client may send
+//! ahead, or print nothing after an error. Any other outcome is unknown.
 
+pub(super) mod appends;
 mod dialect;
 mod sql;
 mod steps;
@@ -34,10 +37,10 @@ use tokio::time::sleep;
 /// How long a transaction may take, unless the file has a `call_timeout`. It may wait for locks,
 /// and servers commonly look for a deadlock only after a second.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// A final read has a step for every list, and gets that time for each so many of them.
+const STEPS_PER_TIMEOUT: usize = 20;
 /// The function of a transaction in the history.
 const FUNCTION: &str = "txn";
-/// A shell reports a death by a signal with a status above this.
-const MAX_OWN_STATUS: i32 = 128;
 
 /// One transaction of the history.
 pub(super) struct Transaction<'a> {
@@ -69,11 +72,7 @@ impl<'a> Transaction<'a> {
     pub(super) async fn perform(&self, client: Option<u16>) -> String {
         let sql = Sql::of(self.run.transactions(), &self.plan);
         let ended = self.run.execute_sql(client, self.server, &sql).await;
-        let is_aborted = ended.as_ref().is_ok_and(|ended| {
-            let has_failed =
-                ended.output.status.code().is_some_and(|code| (1..MAX_OWN_STATUS).contains(&code));
-            has_failed && !sql::has_reached_commit(&ended.output.stdout)
-        });
+        let is_aborted = ended.as_ref().is_ok_and(|ended| self.dialect().is_aborted(ended));
 
         let result = ended.and_then(|ended| self.lists(&ended));
         self.run.note_result(FUNCTION, 0, result.as_ref().err());
@@ -88,10 +87,13 @@ impl<'a> Transaction<'a> {
     /// Returns the result of each read, if the transaction has certainly committed.
     fn lists(&self, ended: &Ended) -> Result<Vec<Vec<i64>>, Uncounted> {
         ended.check()?;
-        let dialect = self.run.dialect.get().expect("the samples come before the clients");
 
         let unfamiliar = |flaw| Uncounted { text: flaw, cause: Cause::Unfamiliar };
-        dialect.lists(ended, self.plan.reads()).map_err(unfamiliar)
+        self.dialect().lists(ended, self.plan.reads()).map_err(unfamiliar)
+    }
+
+    fn dialect(&self) -> &Dialect {
+        self.run.dialect.get().expect("the samples come before the clients")
     }
 }
 
@@ -141,6 +143,7 @@ impl Run<'_> {
         };
 
         let limit = self.file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
+        let limit = limit * sql.steps.div_ceil(STEPS_PER_TIMEOUT) as u32;
         let is_read = true;
         self.await_end("run", limit + sql.pause, is_read, recorded).await
     }

@@ -19,6 +19,7 @@ pub(super) struct Sql {
     pub(super) head: String,
     pub(super) pause: Duration,
     pub(super) tail: String,
+    pub(super) steps: usize,
 }
 
 /// Ends a statement as its line does. The semicolon gets a line of its own, in case of a comment.
@@ -53,22 +54,23 @@ impl Sql {
         let head = begin + &steps.next().unwrap_or_default();
 
         let end = [marker(COMMITTING), statement("COMMIT"), marker(COMMITTED)];
-        Self { head, pause: plan.pause, tail: steps.chain(end).collect() }
+        Self { head, pause: plan.pause, tail: steps.chain(end).collect(), steps: plan.steps.len() }
     }
 
     /// Returns a statement that no server accepts, and then the marker of a commit.
     pub(super) fn with_mistake() -> Self {
         let head = statement("tribunal checks that the client stops here");
-        Self { head, pause: Duration::ZERO, tail: marker(COMMITTED) }
+        Self { head, pause: Duration::ZERO, tail: marker(COMMITTED), steps: 1 }
     }
 }
 
-fn has_marker(stdout: &[u8], marker: &str) -> bool {
-    String::from_utf8_lossy(stdout).contains(marker)
+fn has_marker(bytes: &[u8], marker: &str) -> bool {
+    String::from_utf8_lossy(bytes).contains(marker)
 }
 
-pub(super) fn has_reached_commit(stdout: &[u8]) -> bool {
-    has_marker(stdout, COMMITTING)
+/// Returns whether a client has sent the marker ahead of `COMMIT`, as far as its bytes show.
+pub(super) fn has_sent_commit(sent: &[Vec<u8>]) -> bool {
+    sent.iter().any(|bytes| has_marker(bytes, COMMITTING))
 }
 
 pub(super) fn has_passed_commit(stdout: &[u8]) -> bool {
