@@ -225,7 +225,7 @@ fails_with() { has_signature "$work/report" "$1" || fail "expected '$1': $(<"$wo
 
 # Tests the files of examples/clusters. The verdicts are those of Debian 12's versions.
 check_clusters() {
-  local file seed recipes=(dqlite etcd mariadb nats patroni postgres-{12.3,13.2} sentinel)
+  local file seed recipes=(dqlite etcd mariadb nats{,-2.15.1} patroni postgres-{12.3,13.2} sentinel)
   # shellcheck source=/dev/null
   source ci/checks/programs.sh
   provision apt-get install jq strace
@@ -275,6 +275,7 @@ check_clusters() {
   cluster_is violated nats.toml 64
   fails_with "delivery / lost"
   PATH=$PATH:/usr/sbin step ./nats-old-leader.sh
+  PATH=$root/examples/recipes/target/nats-2.15.1/bin:$PATH:/usr/sbin step ./nats-duplicate.sh
   cluster_is violated nats-bit-rot-script.toml 4
   grep -q "messages are missing" "$work/output" || fail "$(<"$work/output")"
   PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh

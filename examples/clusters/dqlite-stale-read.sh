@@ -2,12 +2,11 @@
 # Repeats what dqlite.toml finds, without Tribunal. Three servers run in a private network, and each is
 # paused and cut off in turn. It exits with 0 only if one then answers with an overwritten value.
 set -euo pipefail
-[ -n "${IS_PRIVATE:-}" ] || IS_PRIVATE=1 exec unshare --map-root-user --net --mount "$0"
-mount -t tmpfs tmpfs /run
-trap '{ jobs -p | xargs -r kill -KILL; wait; } 2>/dev/null || true' EXIT
+# shellcheck source=/dev/null
+source "$(dirname "$0")/private-network.sh"
 
 # Usage: call SERVER CURL_FLAG...
-call() { ip netns exec "db$1" curl -s -m 2 "${@:2}" 127.0.0.1:8000/k; }
+call() { ip netns exec "host$1" curl -s -m 2 "${@:2}" 127.0.0.1:8000/k; }
 
 # Usage: write SERVER VALUE
 write() {
@@ -20,14 +19,8 @@ write() {
 
 declare -A pids
 join=()
-ip link add switch up type bridge
 for n in 1 2 3; do
-  ip netns add db$n
-  ip link add port$n up master switch type veth peer name eth netns db$n
-  printf '%s\n' "address add 10.0.0.$n/24 dev eth" 'link set eth up' 'link set lo up' |
-    ip -netns db$n -batch -
-
-  ip netns exec db$n dqlite-demo --api 127.0.0.1:8000 --db 10.0.0.$n:9000 --dir /run/db$n \
+  ip netns exec host$n dqlite-demo --api 127.0.0.1:8000 --db 10.0.0.$n:9000 --dir /run/db$n \
     "${join[@]}" 2>/run/db$n.log &
   pids[$n]=$!
   join=(--join 10.0.0.1:9000)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Usage: nats.sh HOST create | add NUMBER | read | elect | remove SERVER
+# Usage: nats.sh HOST create | add NUMBER | read | leader | elect | remove SERVER
 # Keeps a set of numbers in a stream, with one message on the subject n.NUMBER for each. It stands
 # in for NATS's command-line tool, which Debian does not have.
 set -euo pipefail
@@ -43,6 +43,11 @@ case $2 in
       expect '"subject":"n\.([0-9]+)"'
       echo "${BASH_REMATCH[1]}"
     done
+    ;;
+  leader)
+    request "$api.INFO.s" ''
+    expect '"leader":"([^"]+)"'
+    echo "${BASH_REMATCH[1]}"
     ;;
   elect)
     request "$api.LEADER.STEPDOWN.s" ''
