@@ -6,9 +6,9 @@
 //! - `appends`: finds the committed appends that a final read lacks
 //!
 //! The samples show that the client stops at its first error. So a transaction has committed if the
-//! client has printed the marker after `COMMIT`. It has certainly not if the client has ended without
-//! sending the marker ahead of `COMMIT`. The output cannot show that, because a client may send
-//! ahead, or print nothing after an error. Any other outcome is unknown.
+//! client has printed the marker after `COMMIT`. It has certainly not if the client has ended
+//! without sending the marker ahead of `COMMIT`. The output cannot show that, because a client may
+//! send ahead, or print nothing after an error. Any other outcome is unknown.
 
 pub(super) mod appends;
 mod dialect;
