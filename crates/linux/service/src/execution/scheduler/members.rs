@@ -18,6 +18,8 @@ use world::parts::{ServiceKind, nanos};
 
 /// How long a member that is hit during a change stays out, at most.
 const BRIEF_OUTAGE: u64 = 1500 * MILLISECOND;
+/// How soon after a removal another member is hit, at most. Its flushes must have a chance to run.
+const AFTER_REMOVAL: u64 = 1000 * MILLISECOND;
 
 impl Scheduler {
     /// Picks the member to replace, if the case has that fault.
@@ -43,6 +45,11 @@ impl Scheduler {
         self.accompany(member, |state| has_left(state) || !state.membership.is_changing()).await;
 
         if has_left(&self.shared.state()) {
+            // A few more updates, and a snapshot may spare a restarted server from replaying it.
+            if self.chance(odds::HIT_AFTER_REMOVAL) {
+                let follows_operator = true;
+                self.hit_other(member, AFTER_REMOVAL, follows_operator).await;
+            }
             self.persist(Role::Update).await;
             self.administer_rest().await;
             self.next_round().await;
@@ -78,24 +85,31 @@ impl Scheduler {
         self.refill_calls();
     }
 
+    /// Briefly takes out some other member, at a moment within `window`.
+    async fn hit_other(&mut self, member: NodeId, window: u64, follows_operator: bool) {
+        let mut others = self.available();
+        others.retain(|node| *node != member);
+        let Some(other) = self.pick(&others) else { return };
+        let Some(kind) = self.pick_kind(other, follows_operator) else { return };
+
+        let delay = self.rng.below(window);
+        self.sleep(delay).await;
+        let fault = self.outage(kind, other);
+        self.strike_now(other, fault).await;
+
+        let length = self.rng.below(BRIEF_OUTAGE);
+        self.sleep(length).await;
+        self.recover(|_| true).await;
+    }
+
     /// Makes an update beside a change, sometimes hits another member, and waits for the change.
     async fn accompany(&mut self, member: NodeId, is_done: impl Fn(&State) -> bool) {
         let server = self.server();
         self.call(Role::Update, server).await;
 
-        let mut others = self.available();
-        others.retain(|node| *node != member);
-        if let Some(other) = self.pick(&others).filter(|_| self.chance(odds::HIT_CHANGE))
-            && let Some(kind) = self.pick(&self.kinds_for(other))
-        {
-            let delay = self.rng.below(4 * self.usual_time());
-            self.sleep(delay).await;
-            let fault = self.outage(kind, other);
-            self.strike_now(other, fault).await;
-
-            let length = self.rng.below(BRIEF_OUTAGE);
-            self.sleep(length).await;
-            self.recover(|_| true).await;
+        if self.chance(odds::HIT_CHANGE) {
+            let follows_operator = false;
+            self.hit_other(member, 4 * self.usual_time(), follows_operator).await;
         }
 
         let wait = self.failover_wait();

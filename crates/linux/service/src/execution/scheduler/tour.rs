@@ -336,7 +336,11 @@ impl Scheduler {
 
     /// Picks the kind of a round's outage. Only a restart shows whether an operator's change has
     /// reached the disk whole, so those kinds come first after one.
-    fn pick_kind(&mut self, victim: NodeId, follows_operator: bool) -> Option<FaultKind> {
+    pub(super) fn pick_kind(
+        &mut self,
+        victim: NodeId,
+        follows_operator: bool,
+    ) -> Option<FaultKind> {
         let mut stops = Vec::from_iter(AIMED_KINDS.only(STOPPING).iter());
         stops.retain(|kind| self.can_hit(victim, *kind));
 
