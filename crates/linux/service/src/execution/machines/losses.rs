@@ -22,13 +22,12 @@ impl State {
         self.group(node).map_or(0, |group| group.may_lose.into())
     }
 
-    /// Returns whether other machines have used up the allowance of a node's group. A member that
-    /// has been replaced is another machine than the one that has left.
+    /// Returns whether other machines have used up the allowance of a node's group.
     pub(in crate::execution) fn is_protected(&self, node: NodeId) -> bool {
         let is_forfeit = |other: &NodeId| {
             let damage = &self.machines[other.index()].damage;
             let is_replaced = self.membership.stage(*other) > Some(Stage::Due);
-            is_replaced || *other != node && (damage.is_lost || damage.is_destroyed)
+            *other != node && (damage.is_lost || damage.is_destroyed || is_replaced)
         };
         let allowance = self.allowance(node);
         allowance > 0 && self.members(node).into_iter().filter(is_forfeit).count() >= allowance
