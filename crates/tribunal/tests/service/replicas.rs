@@ -234,7 +234,9 @@ async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
 async fn replaces_a_store(trial: Trial, is_careful: bool) {
     let machines = trial.nodes("db", 2..=2);
     for (machine, other) in machines.iter().zip(machines.iter().rev()) {
-        let (own, file, peer) = (machine.clone(), machine.folder().join("ids"), other.address());
+        let own = machine.clone();
+        let file = machine.folder().join("ids");
+        let peer = other.address();
         machine.serve(move |address| {
             let (file, must_copy) = (file.clone(), is_careful && own.has_joined());
             async move {

@@ -35,7 +35,8 @@ impl Run<'_> {
         name: &'static str,
         server: NodeId,
     ) {
-        let (driver, by) = (self.driver, Role::Client(client));
+        let driver = self.driver;
+        let by = Role::Client(client);
         let script = self.workload.admin.iter().find(|(key, _)| key.get_ref() == name);
         let command = self.command_at(script.expect("the name is from the file").1, server);
 

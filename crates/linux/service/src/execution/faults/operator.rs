@@ -148,8 +148,10 @@ impl SharedRun {
 
                 let mut state = self.state();
                 let outcome = result.as_ref().map_or_else(|why| one_line(why), |()| "ok".into());
-                let (whom, place) = (state.name(member), state.name(server));
-                let text = format!("`{}` of {whom} at {place}: {outcome}", kind.name());
+                let member_name = state.name(member);
+                let server_name = state.name(server);
+                let text =
+                    format!("`{}` of {member_name} at {server_name}: {outcome}", kind.name());
                 state.note_replacement(EventKind::Mark, text.clone());
                 if result.is_ok() {
                     return Ok(());
@@ -254,7 +256,8 @@ impl Operator for Closures {
     async fn attempt(&self, Step { kind, member, server }: Step) -> Result<(), String> {
         let change = self.change(member, kind).expect("the test has this closure");
         let index = self.0.state().members(member).partition_point(|other| *other < member);
-        let (member, server) = (self.0.address(member), self.0.address(server));
+        let member = self.0.address(member);
+        let server = self.0.address(server);
 
         let result = change(MemberChange { member, index, server }).await;
         result.map_err(|(Failure::Fail(why) | Failure::Info(why))| why)

@@ -243,7 +243,8 @@ impl Scheduler {
         victim: NodeId,
         fault: Kind,
     ) -> Option<usize> {
-        let (kind, origin) = (fault.kind(), Origin::Call(call.id));
+        let kind = fault.kind();
+        let origin = Origin::Call(call.id);
         let took = sample.map_or(self.usual_time(), |sample| sample.took);
 
         let place = sample.filter(|_| aim == Aim::Syscall).and_then(|sample| {

@@ -43,7 +43,8 @@ impl Plan {
 
     /// Draws the transaction of a line. An update has at least one append, and any other has none.
     pub(super) fn draw(number: u32, seed: u64, is_update: bool) -> Self {
-        let (number, rng) = (u64::from(number), &mut Rng::new(seed));
+        let number = u64::from(number);
+        let rng = &mut Rng::new(seed);
         let count = LENGTHS[rng.below(LENGTHS.len() as u64) as usize];
         let certain_append = rng.below(count);
 
