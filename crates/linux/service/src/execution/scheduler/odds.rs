@@ -79,6 +79,6 @@ pub(super) const REPLACE_LEADER: Percent = Percent(50);
 /// Another member is briefly taken out while one leaves or joins.
 pub(super) const HIT_CHANGE: Percent = Percent(20);
 /// Another is taken out while the removal is still the latest change.
-pub(super) const HIT_AFTER_REMOVAL: Percent = Percent(50);
+pub(super) const HIT_AFTER_REMOVAL: Percent = Percent(80);
 /// The likely leader is taken out as soon as the new member is ready.
 pub(super) const LEAN_ON_JOINER: Percent = Percent(35);
