@@ -24,8 +24,8 @@ use crate::fs::lookups::Lookup;
 use crate::fs::sharing::FileChange;
 use crate::host::{settle, with_kernel};
 use crate::id::{ContainerId, Id};
-use crate::net::Closing;
 use crate::net::dns::NameFault;
+use crate::net::{Closing, HttpLink};
 use crate::os::fingerprint::Observation;
 use crate::program::{Job, Program, ProgramCall, Report};
 use crate::trigger::{Action, ConnectionFault, Cue, PacketTrigger, Trigger};
@@ -390,9 +390,15 @@ pub fn network_backlog() -> Option<u64> {
     with_kernel(|kernel| kernel.network_backlog())
 }
 
-/// Returns whether a message is [stalled](crate::Response::Stall).
-pub fn is_stalling() -> bool {
-    with_kernel(|kernel| kernel.is_stalling())
+/// Returns whether a fault waits for a caller to give up: a [stall](crate::Response::Stall), or an
+/// error that repeats.
+pub fn is_outlasting_caller() -> bool {
+    with_kernel(|kernel| kernel.is_stalling() || kernel.is_repeating_error())
+}
+
+/// Returns the pairs of machines whose connections have carried HTTP or TLS.
+pub fn http_links() -> Vec<HttpLink> {
+    with_kernel(|kernel| kernel.http_links())
 }
 
 /// Sets a machine's clocks. Waits and timers for a time on its wall clock follow the change.
@@ -459,6 +465,7 @@ pub fn disarm() {
         (kernel.triggers.armed, kernel.triggers.packets) = Default::default();
         kernel.triggers.cues.retain(|cue| !cue.is_fault);
         kernel.triggers.connections.retain(|fault| fault.hits_test);
+        kernel.end_repeated_errors();
     });
 }
 

@@ -101,6 +101,8 @@ pub enum Activity {
     Stall,
     /// A buffer is full that the fault with this id has [shrunk](crate::control::shrink_buffers).
     FullBuffer(u32),
+    /// The [`ConnectionFault`](crate::ConnectionFault) with this id answers an HTTP request.
+    Answer(u32),
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> u64 {

@@ -47,6 +47,8 @@ pub struct Effect<L = String> {
     pub stop: Option<usize>,
     /// For a send over TCP, its receiver and its [stream](crate::Message::stream).
     pub sent: Option<(Id, u64)>,
+    /// Whether it is a send that opens an HTTP/1 message, which an error can replace.
+    pub is_answerable: bool,
     /// How often its machine has released a file lock, or emptied a file by opening it. The first
     /// ends a transaction of SQLite, and after the second a crash would leave that file empty.
     pub epoch: u64,

@@ -491,6 +491,7 @@ impl Campaign<'_> {
         let Self { report, totals, .. } = self;
         let source = if totals.has(&Fact::ScriptedFault) { "generated " } else { "" };
         let mut untested = Vec::from_iter(self.unreached_failovers());
+        untested.extend(self.untested_error_replies());
         for (kind, _) in report.faults.iter().filter(|(_, tally)| tally.effective == 0) {
             let kind = fault_word(kind);
             untested.push(format!("{source}{kind}: it took effect in no case"));

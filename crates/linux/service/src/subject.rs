@@ -316,7 +316,9 @@ impl Subject for Trials<'_> {
         let unchecked =
             campaign.reasons().into_iter().filter(is_shown).find_map(|reason| reason.seed);
         let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);
-        let gaps = [self.service.gaps.clone(), Vec::from_iter(campaign.undelivered())].concat();
+        let mut gaps = self.service.gaps.clone();
+        gaps.extend(campaign.undelivered());
+        gaps.extend(campaign.unanswerable_links());
         let mut evidence = campaign.json();
         evidence["unreached"] = gaps.clone().into();
         if let Some(Size { cases, seeds }) = sweep {

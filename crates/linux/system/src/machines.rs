@@ -36,7 +36,7 @@ pub(crate) const HARSH: Faults = Faults::of(&[
 
 /// The kinds of faults for a machine that runs a template's commands.
 const NETWORK: Faults = Faults::of(&[FaultKind::Cut, FaultKind::SlowLink])
-    .and(Faults::of_service(&[ServiceKind::Reset, ServiceKind::HalfOpen]));
+    .and(Faults::of_service(&[ServiceKind::Reset, ServiceKind::HalfOpen, ServiceKind::ErrorReply]));
 
 pub(crate) struct Machines<'a> {
     file: &'a File,

@@ -6,14 +6,18 @@
 //! lenient, because rejecting a sloppy request is up to the server under test.
 
 mod connection;
+mod conversation;
 
 pub use connection::{Connection, Request};
+pub use conversation::{Conversation, Transport};
 
 use super::{Exchange, Language, Reader, text};
 use crate::reader::find;
 use history::Intent;
 use httparse::{EMPTY_HEADER, ParserConfig, Status};
 
+/// The longest head that is waited for.
+const MAX_HEAD: usize = 64 << 10;
 /// The most headers of a response. A request may have any number.
 const MAX_HEADERS: usize = 256;
 /// The headers that decide what a repeated request does. Others are noise, or have credentials.
@@ -41,6 +45,14 @@ pub struct Frame {
     pub is_unframed: bool,
 }
 
+/// How the end of a body is found.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BodyLength {
+    Fixed(usize),
+    Chunked,
+    UntilClose,
+}
+
 impl Frame {
     /// Reads the request at the start of some bytes, once all of it is there.
     pub fn request(bytes: &[u8]) -> Option<Self> {
@@ -48,7 +60,9 @@ impl Frame {
         let _leading_whitespace = stream.take(bytes.len() - bytes.trim_ascii_start().len())?;
 
         let head = stream.take(request_head_len(stream.rest)?)?;
-        Self::new(head, 0).with_body(stream)
+        let frame = Self::new(head, 0);
+        let length = frame.body_length("");
+        frame.with_body(length, stream)
     }
 
     /// Like [`request`](Self::request), for the final response to a request with this title.
@@ -66,18 +80,10 @@ impl Frame {
             };
             let frame = Self::new(stream.take(len)?, response.code?);
 
-            // An interim response, such as `100 Continue`, precedes the final one.
-            if frame.status < 200 && frame.status != SWITCHING_PROTOCOLS {
-                continue;
+            if !frame.is_interim() {
+                let length = frame.body_length(title);
+                return frame.with_body(length, stream);
             }
-
-            // These have no body, even if their headers give a length.
-            if matches!(frame.status, SWITCHING_PROTOCOLS | NO_CONTENT | NOT_MODIFIED)
-                || title.starts_with("HEAD ")
-            {
-                return Some(Self { len: stream.at, ..frame });
-            }
-            return frame.with_body(stream);
         }
     }
 
@@ -86,19 +92,41 @@ impl Frame {
         Self { head, body: Vec::new(), len: 0, status, is_unframed: false }
     }
 
-    /// Reads the body from a stream that is just past the head.
-    fn with_body(mut self, mut stream: Reader<'_>) -> Option<Self> {
-        if self.header("transfer-encoding").is_some() {
-            self.body = read_chunks(&mut stream)?;
-        } else if let Some(len) = self.header("content-length").and_then(|len| len.parse().ok()) {
-            self.body = stream.take(len)?.to_vec();
-        } else if self.status > 0 {
-            // Without a length, a request has no body, but a response takes the rest of the stream.
-            self.is_unframed = true;
-            self.body = stream.take(stream.rest.len())?.to_vec();
+    /// Returns whether it is a response such as `100 Continue`, which precedes the final one.
+    fn is_interim(&self) -> bool {
+        self.status < 200 && self.status != SWITCHING_PROTOCOLS
+    }
+
+    /// Returns where its body ends. For a response, `title` is that of its request.
+    fn body_length(&self, title: &str) -> BodyLength {
+        // These have no body, even if their headers give a length.
+        if matches!(self.status, SWITCHING_PROTOCOLS | NO_CONTENT | NOT_MODIFIED)
+            || title.starts_with("HEAD ")
+        {
+            return BodyLength::Fixed(0);
         }
 
-        Some(Self { len: stream.at, ..self })
+        if self.header("transfer-encoding").is_some() {
+            return BodyLength::Chunked;
+        }
+        match self.header("content-length").and_then(|len| len.parse().ok()) {
+            Some(len) => BodyLength::Fixed(len),
+            // Without a length, a request has no body, but a response takes the rest of the stream.
+            None if self.status == 0 => BodyLength::Fixed(0),
+            None => BodyLength::UntilClose,
+        }
+    }
+
+    /// Reads the body from a stream that is just past the head.
+    fn with_body(mut self, length: BodyLength, mut stream: Reader<'_>) -> Option<Self> {
+        self.body = match length {
+            BodyLength::Fixed(len) => stream.take(len)?.to_vec(),
+            BodyLength::Chunked => read_chunks(&mut stream)?,
+            BodyLength::UntilClose => stream.take(stream.rest.len())?.to_vec(),
+        };
+
+        let is_unframed = length == BodyLength::UntilClose;
+        Some(Self { len: stream.at, is_unframed, ..self })
     }
 
     /// Returns a request's method and its target.
@@ -169,13 +197,17 @@ fn parse_request_head(bytes: &[u8]) -> Result<Option<usize>, httparse::Error> {
     }
 }
 
+/// Reads the line before a chunk. The size is hexadecimal, and extensions may follow a semicolon.
+fn chunk_size(line: &[u8]) -> Option<usize> {
+    let size = str::from_utf8(line).ok()?.split(';').next()?;
+    usize::from_str_radix(size.trim(), 16).ok()
+}
+
 /// Reads a chunked body, and returns its data.
 fn read_chunks(stream: &mut Reader<'_>) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {
-        // The size is hexadecimal, and extensions may follow a semicolon.
-        let line = str::from_utf8(stream.until(b"\r\n")?).ok()?;
-        let size = usize::from_str_radix(line.split(';').next()?.trim(), 16).ok()?;
+        let size = chunk_size(stream.until(b"\r\n")?)?;
         if size == 0 {
             break;
         }

@@ -31,7 +31,9 @@ mod trace;
 pub mod parts {
     pub use crate::fault::describe;
     pub use crate::fault::kind::Sides;
-    pub use crate::fault::service::{AnyKind, Breakage, LookupFault, Phase, parse_kinds};
+    pub use crate::fault::service::{
+        AnyKind, Breakage, ErrorStatus, LookupFault, Phase, parse_kinds,
+    };
     pub use crate::fault::set::{fault_word, fault_words};
     pub use crate::fault::syscall::{DiskModel, IoError, Lost, Syscall};
     pub use crate::fault::table::{

@@ -9,15 +9,17 @@ use crate::trigger::Effect;
 pub fn effects() -> Vec<Effect> {
     with_kernel(|kernel| {
         let logged = std::mem::take(&mut kernel.triggers.effects);
-        let write = |Effect { at, machine, thread, label, stop, sent, epoch }| Effect {
-            at,
-            machine,
-            thread,
-            label: kernel.write_label(label),
-            stop,
-            sent,
-            epoch,
-        };
+        let write =
+            |Effect { at, machine, thread, label, stop, sent, is_answerable, epoch }| Effect {
+                at,
+                machine,
+                thread,
+                label: kernel.write_label(label),
+                stop,
+                sent,
+                is_answerable,
+                epoch,
+            };
         logged.into_iter().map(write).collect()
     })
 }

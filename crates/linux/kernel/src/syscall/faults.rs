@@ -122,7 +122,8 @@ impl Call<'_> {
         let thread = kernel.scheduler.threads[self.thread].ordinal;
         let stop = self.progress.faults.stops.last().map(|(_, number)| *number);
         let epoch = kernel.triggers.epochs.get(&machine).copied().unwrap_or(0);
-        let effect = Effect { at, machine, thread, label, stop, sent: None, epoch };
+        let effect =
+            Effect { at, machine, thread, label, stop, sent: None, is_answerable: false, epoch };
         kernel.triggers.effects.push(effect);
 
         self.progress.restarted |= is_held;

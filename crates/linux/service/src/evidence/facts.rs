@@ -1,5 +1,6 @@
 //! The facts that a case reports besides its verdict and its checks.
 
+use super::error_replies::HttpLink;
 use super::uncounted::UncountedOutput;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -190,6 +191,8 @@ pub enum Fact {
         /// Whether that has left the case unchecked.
         hides_checks: bool,
     },
+    /// A connection has carried HTTP or TLS.
+    Http(HttpLink),
 }
 
 /// A way in which the cases of a Rust test differ, besides their faults and their settings.
@@ -337,6 +340,7 @@ impl Fact {
             | Digests { .. }
             | CalmRuns { .. }
             | Replicates(_)
+            | Http(_)
             | Swept(_) => None,
         }
     }

@@ -5,6 +5,7 @@
 //! whether the campaign holds, and `recovery` whether a system has recovered.
 
 mod clusters;
+pub(crate) mod error_replies;
 mod facts;
 pub(crate) mod judge;
 pub(crate) mod liveness;

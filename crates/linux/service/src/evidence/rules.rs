@@ -80,6 +80,7 @@ impl Campaign<'_> {
         let mut reasons = Vec::from_iter(self.unjudged());
         reasons.extend(self.unreachable().map(Reason::from));
         reasons.extend(self.nothing_to_lose().map(Reason::from));
+        reasons.extend(self.nothing_to_answer());
         reasons.extend(self.unclear_failures());
         reasons.extend(self.unexplained_outputs());
         reasons.extend(self.unfinished_changes());
@@ -96,7 +97,7 @@ impl Campaign<'_> {
     }
 
     /// Returns whether the test says that this may go unchecked.
-    fn allows(&self, name: &str) -> bool {
+    pub(super) fn allows(&self, name: &str) -> bool {
         self.options.allow_unchecked.contains(&name)
     }
 

@@ -9,6 +9,7 @@
 
 pub use super::anchors::{Anchor, Effect, Event, Insight, Invocation, LONGEST_WAIT, Transmission};
 pub use super::anchors::{SideFile, of as anchors_of, with as with_anchors};
+pub use super::faults::OUTLASTING_REPEATS;
 pub use super::programs::OPERATION;
 pub use super::timing::{length as fault_length, setup_time};
 pub use crate::evidence::CaseResult;
@@ -256,11 +257,19 @@ impl Service {
 }
 
 impl Config {
-    /// Adds the case's only reset of a connection. Returns the fault, for its anchor.
-    pub fn add_reset(&mut self, phase: Phase, at: Duration) -> Origin {
-        let effect = faults::Effect::Break { phase, nth: 1, breakage: Breakage::Reset };
+    /// Adds the case's only fault on a connection. Returns the fault, for its anchor.
+    pub fn add_break(&mut self, phase: Phase, breakage: Breakage, at: Duration) -> Origin {
+        let effect = faults::Effect::Break { phase, nth: 1, breakage };
         self.faults.push(ServiceFault { id: FIRST_ID, since_call: None, at, effect });
         Origin::Fault(FIRST_ID)
+    }
+
+    /// Returns what the machine's first fault on a connection does.
+    pub fn breakage(&self) -> Option<Breakage> {
+        self.faults.iter().find_map(|fault| match fault.effect {
+            faults::Effect::Break { breakage, .. } => Some(breakage),
+            _ => None,
+        })
     }
 
     /// Preempts the machine's threads at many of their system calls. With `is_slow`, that lasts for

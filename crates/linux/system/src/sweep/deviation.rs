@@ -17,9 +17,9 @@ use history::requests::Requests;
 use node::NodeId;
 use service::Service;
 use service::scenario::ServiceCase;
-use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, with_anchors};
+use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, OUTLASTING_REPEATS, with_anchors};
 use std::time::Duration;
-use world::parts::{AnyKind, Phase, ServiceKind};
+use world::parts::{AnyKind, Breakage, ErrorStatus, Phase};
 use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
 
 /// How long a step is held while another call runs.
@@ -62,6 +62,13 @@ pub(crate) enum Deviation {
     Timeout,
     /// The step's connection is reset.
     Reset,
+    /// A reply's connection is closed instead. Libraries tell that from a reset: many take it for a
+    /// stale connection of their pool, and silently send the request again.
+    Close,
+    /// An HTTP reply is replaced by a 503, so a retry meets the first attempt's effect.
+    ErrorReply,
+    /// An HTTP request or its reply is replaced by a 503, and every retry gets one too.
+    LastingError,
     /// The reply arrives, and its connection is reset before the caller's next statement. A driver
     /// that silently reconnects then runs the rest of a transaction outside it.
     IdleReset,
@@ -113,7 +120,14 @@ pub(crate) fn case(
         Deviation::HoldReply(_) => builder.overtake_reply(),
         Deviation::Stall => builder.stall(requests?.wait),
         Deviation::Timeout => builder.time_out(requests?.wait),
-        Deviation::Reset => builder.reset(),
+        Deviation::Reset => builder.break_connection(Breakage::Reset, Duration::ZERO),
+        Deviation::Close if step.is_reply() => {
+            builder.break_connection(Breakage::Close, Duration::ZERO)
+        }
+        Deviation::ErrorReply if step.is_reply() => builder.answer(0),
+        Deviation::LastingError => builder.answer(OUTLASTING_REPEATS),
+        // A lost request is safe to repeat, however it was lost.
+        Deviation::Close | Deviation::ErrorReply => None,
         Deviation::IdleReset => builder.reset_idle(),
         Deviation::Crash => builder.stop(
             step.effect.node,
@@ -293,9 +307,14 @@ impl Builder<'_> {
         self.hold(Duration::ZERO)
     }
 
-    /// Resets the connection of a message, so that the message is lost.
-    fn reset(&mut self) -> Option<Duration> {
-        self.reset_after(Duration::ZERO)
+    /// Replaces an HTTP message by a 503. The run postpones the heal for as long as that repeats.
+    fn answer(&mut self, repeats: u8) -> Option<Duration> {
+        if !self.step.is_answerable() {
+            return None;
+        }
+
+        let breakage = Breakage::Answer { status: ErrorStatus::UNAVAILABLE, repeats };
+        self.break_connection(breakage, Duration::ZERO)
     }
 
     /// Resets a connection after a reply, if the caller waits before it uses the connection again.
@@ -313,16 +332,16 @@ impl Builder<'_> {
             return None;
         }
 
-        self.reset_after(latency / 2)
+        self.break_connection(Breakage::Reset, latency / 2)
     }
 
-    /// Resets the connection of a message, this long after it is sent.
-    fn reset_after(&mut self, delay: Duration) -> Option<Duration> {
-        let node = self.step.peer().and(self.end_that_allows(ServiceKind::Reset))?;
+    /// Breaks the connection of a message, this long after it is sent. At once, it is lost.
+    fn break_connection(&mut self, breakage: Breakage, delay: Duration) -> Option<Duration> {
+        let node = self.step.peer().and(self.end_that_allows(breakage.kind()))?;
         let phase = if self.step.is_reply() { Phase::Reply { bytes: 0 } } else { Phase::Request };
 
         let at = self.step_time();
-        let fault = self.case.nodes[node.index()].add_reset(phase, at);
+        let fault = self.case.nodes[node.index()].add_break(phase, breakage, at);
         self.anchor(Some(fault), Edge::During, delay);
         Some(delay)
     }

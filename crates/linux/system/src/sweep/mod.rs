@@ -30,6 +30,7 @@ use service::{Options, Service};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use targets::Targets;
+use world::parts::Breakage;
 use world::{FaultKind, Origin, Seed};
 
 /// A test's sweep. Planning takes several runs, so it waits until the first case is needed.
@@ -144,6 +145,7 @@ struct Outline {
     requests: Vec<Data>,
     fault_kind: Option<FaultKind>,
     fault_length: Option<Duration>,
+    breakage: Option<Breakage>,
     /// What its first anchor places, which is nothing for a hold.
     anchored: Option<Origin>,
     /// That anchor's delay, which is the length of a hold.
@@ -159,6 +161,7 @@ impl Outline {
             requests: case.calls.iter().map(|call| call.op.clone()).collect(),
             fault_kind: fault.map(|fault| fault.kind.kind()),
             fault_length: fault.and_then(|fault| fault_length(&mut fault.kind.clone()).copied()),
+            breakage: case.nodes.iter().find_map(|node| node.breakage()),
             anchored: anchor.and_then(|anchor| anchor.places),
             delay: anchor.map(|anchor| anchor.delay),
         }

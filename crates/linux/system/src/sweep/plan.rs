@@ -29,7 +29,8 @@ struct PlannedCase {
 impl Plan {
     pub(super) fn new(service: &Service, Targets { list: targets, unswept }: Targets) -> Self {
         use Deviation::{
-            Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, Timeout,
+            Close, Crash, Duplicate, ErrorReply, Hold, IdleReset, LastingError, Outage, PowerLoss,
+            Reset, Retry, Stall, Timeout,
         };
 
         // All holds share one turn. There is one for each request, and they would otherwise crowd
@@ -41,7 +42,8 @@ impl Plan {
         let turns = [
             &[Duplicate][..],
             &holds,
-            &[Reset, IdleReset],
+            &[Reset, IdleReset, Close],
+            &[ErrorReply, LastingError],
             &[Crash],
             &[Stall, Timeout],
             &[PowerLoss, Outage],

@@ -57,6 +57,11 @@ impl Step {
         self.effect.sent.is_some_and(|sent| sent.stream % 2 == 0)
     }
 
+    /// Returns whether it is an HTTP/1 message, which an error can replace.
+    pub(crate) fn is_answerable(&self) -> bool {
+        self.effect.sent.is_some_and(|sent| sent.is_answerable)
+    }
+
     /// Returns the number of its connection, if it is a message.
     pub(crate) fn connection(&self) -> Option<u64> {
         self.effect.sent.map(|sent| sent.stream / 2)
@@ -259,7 +264,8 @@ impl Finder {
     /// Adds a send to the last step if it continues that message. Returns whether it does.
     fn extend_message(&mut self, send: &Effect, nth: u32) -> bool {
         let Some(step) = self.steps.last_mut() else { return false };
-        if step.effect.sent != send.sent || send.at - step.effect.at > MESSAGE_GAP {
+        let stream = |effect: &Effect| effect.sent.map(|sent| sent.stream);
+        if stream(&step.effect) != stream(send) || send.at - step.effect.at > MESSAGE_GAP {
             return false;
         }
 

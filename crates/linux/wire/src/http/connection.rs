@@ -4,11 +4,8 @@
 //! are errors, because they carry requests that would silently go unrepeated. A connection with any
 //! other protocol, such as a database's, is ignored.
 
-use super::{Frame, HEAD_END};
+use super::{Frame, HEAD_END, MAX_HEAD, Transport};
 use crate::reader::find;
-
-/// The longest head of a request.
-const MAX_HEAD: usize = 64 << 10;
 
 /// What a client has sent on one connection since its last complete request.
 #[derive(Default)]
@@ -38,10 +35,11 @@ impl Connection {
         }
 
         loop {
+            if let Some(transport) = Transport::other_than_http1(&self.bytes) {
+                return Err(transport.name());
+            }
+
             match &self.bytes[..] {
-                // The header of a handshake record.
-                [0x16, 3, ..] => return Err("TLS"),
-                start if start.starts_with(b"PRI * HTTP/2") => return Err("HTTP/2"),
                 [] => return Ok(requests),
                 // Servers ignore empty lines before a request.
                 [b'\r' | b'\n', ..] => {

@@ -105,6 +105,83 @@ pub enum Breakage {
     Close,
     /// Every later packet is dropped.
     Silence,
+    /// The caller gets an HTTP error and the end of the stream, and the server only the latter.
+    Answer {
+        /// The error.
+        status: ErrorStatus,
+        /// How many of the caller's next attempts at that request get 503, and have no effect.
+        repeats: u8,
+    },
+}
+
+impl Breakage {
+    /// Returns the kind of fault that does this.
+    pub fn kind(self) -> ServiceKind {
+        match self {
+            Self::Reset | Self::Close => ServiceKind::Reset,
+            Self::Silence => ServiceKind::HalfOpen,
+            Self::Answer { .. } => ServiceKind::ErrorReply,
+        }
+    }
+
+    /// Returns whether it can happen in a phase. An error replaces a whole request or reply.
+    pub fn suits(self, phase: Phase) -> bool {
+        match (self, phase) {
+            (Self::Answer { status, .. }, Phase::Reply { .. }) => status.may_follow_effect(),
+            (Self::Answer { .. }, Phase::Accepted | Phase::Open) => false,
+            _ => true,
+        }
+    }
+}
+
+/// An HTTP status that any service may give, whatever the request was.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(try_from = "u16", into = "u16")]
+pub struct ErrorStatus(u16);
+
+impl ErrorStatus {
+    /// 503, which is the one that every client library retries.
+    pub const UNAVAILABLE: Self = Self(503);
+    /// All of them.
+    pub const ALL: [Self; 5] = [Self(429), Self(500), Self(502), Self::UNAVAILABLE, Self(504)];
+
+    /// Returns whether the request may have taken effect. Any proxy can give a gateway's errors
+    /// then. But callers may trust a 429, and a service may promise that its 500 has rolled back.
+    pub fn may_follow_effect(self) -> bool {
+        self.0 > 500
+    }
+
+    /// Returns the words after its number in a status line.
+    pub fn reason(self) -> &'static str {
+        match self.0 {
+            429 => "Too Many Requests",
+            500 => "Internal Server Error",
+            502 => "Bad Gateway",
+            503 => "Service Unavailable",
+            _ => "Gateway Timeout",
+        }
+    }
+}
+
+impl TryFrom<u16> for ErrorStatus {
+    type Error = &'static str;
+
+    fn try_from(number: u16) -> Result<Self, Self::Error> {
+        let known = Self::ALL.into_iter().find(|status| status.0 == number);
+        known.ok_or("expected the status 429, 500, 502, 503 or 504")
+    }
+}
+
+impl From<ErrorStatus> for u16 {
+    fn from(status: ErrorStatus) -> Self {
+        status.0
+    }
+}
+
+impl fmt::Display for ErrorStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
 }
 
 /// What happens to the lookups of a name.

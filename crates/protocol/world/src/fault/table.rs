@@ -189,6 +189,8 @@ table! {
             "a machine's TCP sockets have buffers of 8 KiB, so large writes are short";
         Replace "replace", Listed, stops: true,
             "a member leaves its cluster, and joins again with its initial disk";
+        ErrorReply "error_reply", Listed, stops: false,
+            "an HTTP request gets 429 or a 5xx, before or after it has taken effect";
     }
 }
 

@@ -27,6 +27,10 @@ pub struct Closing {
 }
 
 impl ConnectionFault {
+    fn is_answer(&self) -> bool {
+        matches!(self.breakage, Breakage::Answer { .. })
+    }
+
     fn applies_to(&self, one: Id, other: Id) -> bool {
         let selects = |a, b| self.ends.0 == a && self.ends.1.is_none_or(|peer| peer == b);
         one != other
@@ -67,7 +71,18 @@ impl Kernel {
             .is_some_and(|breakage| *breakage != Breakage::Silence)
     }
 
+    /// Returns the socket at the other end of a socket's connection.
+    pub(super) fn other_end(&self, id: usize) -> Option<usize> {
+        let flow = self.net.tcp[id].flow?;
+        let other = *self.net.connections.sockets.get(&(flow.peer?, flow.remote, flow.local))?;
+        self.net.tcp[other].flow.is_some_and(|its| its.number == flow.number).then_some(other)
+    }
+
     pub(crate) fn arm_connection_fault(&mut self, mut fault: ConnectionFault) {
+        if !fault.breakage.suits(fault.phase) {
+            return;
+        }
+
         if fault.phase == Phase::Open {
             let mut open = self.open_connections(|one, other| fault.applies_to(one, other));
             if fault.nth > 0 && !open.is_empty() {
@@ -85,14 +100,14 @@ impl Kernel {
     fn take_connection_fault(
         &mut self,
         id: usize,
-        selects: impl Fn(Phase) -> bool,
+        selects: impl Fn(&ConnectionFault) -> bool,
     ) -> Option<ConnectionFault> {
         let socket = &self.net.tcp[id];
         let flow =
             socket.flow.filter(|flow| !self.net.connections.broken.contains_key(&flow.number))?;
         let (here, peer) = (socket.common.machine, flow.peer?);
         let due = self.triggers.connections.extract_if(.., |fault| {
-            let counts = selects(fault.phase) && fault.applies_to(here, peer);
+            let counts = selects(fault) && fault.applies_to(here, peer);
             fault.nth = fault.nth.saturating_sub(counts.into());
             counts && fault.nth == 0
         });
@@ -101,13 +116,14 @@ impl Kernel {
 
     /// Applies the faults at the end of a handshake.
     pub(super) fn after_accept(&mut self, id: usize) {
-        if let Some(fault) = self.take_connection_fault(id, |phase| phase == Phase::Accepted) {
+        if let Some(fault) = self.take_connection_fault(id, |fault| fault.phase == Phase::Accepted)
+        {
             self.break_connection(id, &fault, " right after it is accepted");
         }
     }
 
     /// Completes the effect of a send to another machine, and applies its cue.
-    fn note_send(&mut self, id: usize) {
+    fn note_send(&mut self, id: usize, is_answerable: bool) {
         let (here, flow) = (self.net.tcp[id].common.machine, self.net.tcp[id].flow);
         let Some(flow @ Flow { peer: Some(peer), .. }) = flow else { return };
         let effect = self.triggers.effects.last_mut();
@@ -115,6 +131,7 @@ impl Kernel {
             effect.filter(|effect| (effect.at, effect.machine) == (self.now, here))
         {
             effect.sent = (peer != here).then_some((peer, flow.stream(true)));
+            effect.is_answerable = is_answerable;
         }
 
         match self.triggers.after_send.take() {
@@ -143,19 +160,42 @@ impl Kernel {
         }
     }
 
-    /// Applies the faults at a send, whose `len` bytes have just been queued.
-    pub(super) fn before_send(&mut self, id: usize, len: usize) {
-        self.note_send(id);
-        let is_request = self.net.tcp[id].flow.is_some_and(|flow| flow.initiator);
-        let selects = |phase| match phase {
-            Phase::Request => is_request,
-            Phase::Reply { .. } => !is_request,
-            Phase::Accepted | Phase::Open => false,
+    /// Applies the faults at a send, whose bytes have just been queued.
+    pub(super) fn before_send(&mut self, id: usize, bytes: &[u8]) {
+        let flow = self.net.tcp[id].flow;
+        let is_request = flow.is_some_and(|flow| flow.initiator);
+        let is_intact =
+            flow.is_some_and(|flow| !self.net.connections.broken.contains_key(&flow.number));
+        let is_answerable = self.follow_http(id, bytes) && is_intact;
+        self.note_send(id, is_answerable);
+        self.send_answer_if_due(id);
+
+        let selects = |fault: &ConnectionFault| {
+            let is_its_direction = match fault.phase {
+                Phase::Request => is_request,
+                Phase::Reply { .. } => !is_request,
+                Phase::Accepted | Phase::Open => false,
+            };
+            let is_possible = is_answerable && fault.breakage.suits(fault.phase);
+            is_its_direction && (is_possible || !fault.is_answer())
         };
-        let counted = self.take_connection_fault(id, selects);
-        let Some(fault) = self.triggers.at_send.take().or(counted) else { return };
-        if is_request {
-            return self.break_connection(id, &fault, " before a request arrives");
+        // A cue names its send, and only an error also depends on that send's direction.
+        let cued = self.triggers.at_send.take();
+        let cued = cued.filter(|fault| !fault.is_answer() || selects(fault));
+        let repeated = if is_answerable { self.take_repeat(id) } else { None };
+        let due = repeated.or_else(|| self.take_connection_fault(id, selects));
+
+        match cued.or(due) {
+            Some(fault) if fault.is_answer() => self.answer_with_error(id, &fault),
+            Some(fault) => self.break_at_send(id, &fault, bytes.len()),
+            None => {}
+        }
+    }
+
+    /// Breaks a connection at a send of `len` bytes, of which a reply's start may still arrive.
+    fn break_at_send(&mut self, id: usize, fault: &ConnectionFault, len: usize) {
+        if self.net.tcp[id].flow.is_some_and(|flow| flow.initiator) {
+            return self.break_connection(id, fault, " before a request arrives");
         }
         let bytes = if let Phase::Reply { bytes } = fault.phase { bytes } else { 0 };
         // Only bytes that would leave at once can be the last to arrive.
@@ -163,16 +203,24 @@ impl Kernel {
         let room = socket.sender.window_end.saturating_sub(socket.sender.next) as usize;
         let kept = if socket.unsent() == len { (bytes as usize % len).min(room) } else { 0 };
         if kept == 0 {
-            return self.break_connection(id, &fault, " before a reply arrives");
+            return self.break_connection(id, fault, " before a reply arrives");
         }
         let (sequence, sender) = (socket.sender.next, &mut socket.sender);
         let bytes = copy(&sender.buffer, sender.buffer.len() - len, kept);
         sender.next += kept as u64;
         self.send_segment(id, Content::Data { sequence, bytes, fin: false });
-        self.break_connection(id, &fault, &format!(" after {kept} of a reply's {len} bytes"));
+        self.break_connection(id, fault, &format!(" after {kept} of a reply's {len} bytes"));
     }
 
     fn break_connection(&mut self, id: usize, fault: &ConnectionFault, when: &str) {
+        let what = match fault.breakage {
+            Breakage::Reset => "is reset",
+            Breakage::Close => "is closed",
+            Breakage::Silence => "goes silent for good",
+            // Between two messages, there is nothing to answer.
+            Breakage::Answer { .. } => return,
+        };
+
         let socket = &self.net.tcp[id];
         let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
         let here = socket.common.machine;
@@ -186,7 +234,7 @@ impl Kernel {
                 Breakage::Close => {
                     Content::Data { sequence: sent[end], bytes: Vec::new(), fin: true }
                 }
-                Breakage::Silence => break,
+                Breakage::Silence | Breakage::Answer { .. } => break,
             };
             // The proxy has taken all that the other end has sent.
             self.transmit(
@@ -195,11 +243,6 @@ impl Kernel {
             );
         }
         self.net.connections.broken.insert(flow.number, fault.breakage);
-        let what = match fault.breakage {
-            Breakage::Reset => "is reset",
-            Breakage::Close => "is closed",
-            Breakage::Silence => "goes silent for good",
-        };
         let (client, server) = if flow.initiator { (here, peer) } else { (peer, here) };
         self.record(server, Activity::Break(fault.id), Some(client), format!("{what}{when}"), &[]);
     }

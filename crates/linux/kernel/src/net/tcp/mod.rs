@@ -5,6 +5,7 @@
 //! matters only to a cork.
 
 mod abandoned;
+mod answers;
 mod breaks;
 mod buffers;
 mod info;
@@ -15,6 +16,7 @@ mod stall;
 mod timers;
 
 pub use abandoned::Abandoned;
+pub use answers::HttpLink;
 pub use breaks::Closing;
 pub(super) use output::Segment;
 pub(crate) use timers::round_deferral;
@@ -130,6 +132,7 @@ pub(super) struct Connections {
     /// The connections that a fault has broken.
     broken: Map<usize, Breakage>,
     stalled: Option<stall::Stalled>,
+    http: answers::Http,
 }
 
 impl Connections {
@@ -374,6 +377,9 @@ impl Kernel {
         }
         let connections = &mut self.net.connections;
         connections.sockets.insert(key, id);
+        if route.machine != Some(machine) {
+            connections.http.follow(connections.count());
+        }
         connections.arrivals.push([0; 2]);
         self.net.tcp[id].small_buffers = self.small_buffers(machine, route.machine);
         let socket = &mut self.net.tcp[id];
@@ -421,6 +427,9 @@ impl Kernel {
         let old = std::mem::replace(&mut socket.state, State::Closed);
         if let Some(flow) = socket.flow.filter(|_| !matches!(old, State::Closed | State::Listen)) {
             self.net.connections.sockets.remove(&(machine, flow.local, flow.remote));
+            if flow.initiator {
+                self.net.connections.http.forget(flow.number);
+            }
         }
         let ephemeral = socket.binding.requested.port() == 0;
         if ephemeral && old != State::Closed || socket.common.file.is_none() {
@@ -472,7 +481,7 @@ impl Kernel {
             self.tap((machine, peer), (flow.stream(true), flow.remote), &bytes);
         }
         self.record_transfer(machine, Activity::Send, peer, position, &bytes);
-        self.before_send(id, bytes.len());
+        self.before_send(id, &bytes);
         self.send_queued(id);
         Ok(bytes.len())
     }
@@ -495,6 +504,7 @@ impl Kernel {
         }
         let unread = socket.receiver.buffer.len() as u64 + u64::from(socket.receiver.finished);
         let offset = socket.receiver.next.saturating_sub(unread);
+        let offset = self.net.connections.http.logged_offset(socket.flow, offset);
         let position = Some((socket.flow.map_or(0, |flow| flow.stream(false)), offset));
         socket.receiver.buffer.drain(..bytes.len());
         let (machine, peer) = (socket.common.machine, socket.peer_machine());
@@ -547,6 +557,7 @@ impl Kernel {
             self.end_cork_timer(id);
         }
         self.note_closing(id, "closes");
+        self.send_answer_if_due(id);
         self.send_queued(id);
     }
 

@@ -141,8 +141,11 @@ impl Kernel {
         match (self.net.connections.broken.get(&segment.flow.number), &segment.content) {
             (None, _) => self.put_on_link(from, to, segment),
             (Some(Breakage::Silence), _) | (_, Content::Ack | Content::Reset) => {}
+            (Some(Breakage::Answer { .. }), _) if segment.flow.initiator => {
+                self.swallow(from, to, &segment);
+            }
             // Whatever has broken the connection no longer knows it.
-            (Some(Breakage::Reset | Breakage::Close), _) => {
+            (Some(Breakage::Reset | Breakage::Close | Breakage::Answer { .. }), _) => {
                 let (flow, content) = (segment.flow.reversed(from), Content::Reset);
                 self.put_on_link(to, from, Segment { flow, content, ..segment });
             }

@@ -63,8 +63,8 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
             state.notify();
         }
         match stop.or_else(|| state.agenda.pop(now)) {
-            // A case cannot know how long its stall lasts, so the heal and the deadline wait.
-            Some(Due::Act(Act::Heal)) if control::is_stalling() => {
+            // A case cannot know when a caller gives up, so the heal and the deadline wait.
+            Some(Due::Act(Act::Heal)) if control::is_outlasting_caller() => {
                 let next_check = now + nanos(STALL_POLL);
                 state.faults.recovered_at = next_check;
                 state.later(next_check, Act::Heal);

@@ -1,11 +1,13 @@
 //! Collects the events from which [`judge`] derives a run's evidence.
 
+use crate::evidence::error_replies::HttpLink;
 use crate::evidence::judge::{Actor, Event, Role, judge};
 use crate::evidence::{Evidence, Fact};
 use crate::execution::state::State;
 use crate::execution::state::collector::Collector;
 use kernel::control;
 use node::NodeId;
+use wire::http::Transport;
 use world::parts::{AnyKind, STOPPING};
 use world::{EventKind, FaultKind, Faults};
 
@@ -114,11 +116,25 @@ impl State {
         let facts = &mut evidence.facts;
         facts.extend(self.collector.facts.iter().cloned());
         facts.extend(self.failover_facts());
+        facts.extend(control::http_links().into_iter().filter_map(|link| self.http_fact(link)));
         facts.extend(self.unreachable_listener().map(Fact::Unreachable));
         let filter = || Fact::Note("a seccomp filter was accepted, but is not enforced".to_owned());
         facts.extend(control::has_seccomp_filter().then(filter));
         facts.extend((!effects.is_empty()).then_some(Fact::Effect));
         evidence
+    }
+
+    /// Names the groups at the ends of a link, unless it is the test's own, which no fault hits.
+    fn http_fact(&self, link: kernel::HttpLink) -> Option<Fact> {
+        if [link.caller, link.server].contains(&kernel::Id::TEST) {
+            return None;
+        }
+
+        let group = |node: NodeId| self.names.get(node.index()).map(|name| name.0.to_string());
+        let caller = group(self.column(link.caller)?);
+        let server = group(self.column(link.server)?);
+        let obstacle = (link.transport != Transport::Http1).then(|| link.transport.name().into());
+        Some(Fact::Http(HttpLink { caller, server, obstacle }))
     }
 
     /// Takes the events in order, with only the faults that need evidence. `effects` are the kinds

@@ -115,10 +115,13 @@ impl State {
         verdict: &Verdict,
     ) -> Insight {
         let plan = &self.faults.plan;
-        let convert = |kernel::Effect { at, machine, thread, label, stop, sent, epoch }| {
+        let convert = |effect: kernel::Effect| {
+            let kernel::Effect { at, machine, thread, label, stop, sent, is_answerable, epoch } =
+                effect;
             let fault = stop.filter(|index| *index < plan.len()).map(|index| plan.fault(index).id);
-            let sent = sent
-                .and_then(|(peer, stream)| Some(Transmission { to: self.column(peer)?, stream }));
+            let sent = sent.and_then(|(peer, stream)| {
+                Some(Transmission { to: self.column(peer)?, stream, is_answerable })
+            });
             Some(Effect { at, node: self.column(machine)?, thread, label, fault, sent, epoch })
         };
         let effects = effects.into_iter().filter_map(convert).collect();

@@ -82,7 +82,10 @@ impl State {
                 self.note_injection_at(at, world::FaultKind::Pause.into(), &[], false);
                 (EventKind::Fault, None)
             }
-            Activity::Break(id) | Activity::Lookup(id) | Activity::FullBuffer(id) => {
+            Activity::Break(id)
+            | Activity::Answer(id)
+            | Activity::Lookup(id)
+            | Activity::FullBuffer(id) => {
                 origin = Some(Origin::Fault(id));
                 if let Some((one, other)) = node.zip(peer)
                     && self.options.client_kind.is_system()
@@ -90,7 +93,11 @@ impl State {
                     self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
                 }
                 if let Some(peer) = record.peer {
-                    text = format!("connection with {} {text}", self.peer_name(peer));
+                    let peer = self.peer_name(peer);
+                    text = match activity {
+                        Activity::Answer(_) => format!("{text}, for {peer}"),
+                        _ => format!("connection with {peer} {text}"),
+                    };
                 }
                 (if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }, None)
             }
@@ -106,7 +113,7 @@ impl State {
         // traced.
         let is_shown = |node: &NodeId| match activity {
             Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
-            Activity::Break(_) | Activity::Lookup(_) => true,
+            Activity::Break(_) | Activity::Answer(_) | Activity::Lookup(_) => true,
             Activity::Send | Activity::Receive if peer.is_none() => false,
             _ => node.index() < self.machines.len(),
         };
@@ -148,7 +155,7 @@ impl State {
             Activity::Write => self.collector.add(Fact::DiskWrite),
             _ => {}
         }
-        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_)));
+        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_) | Activity::Answer(_)));
         let mut event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &text) };
         if activity == Activity::Stall {
             event.set_tag(Tag::Stall);

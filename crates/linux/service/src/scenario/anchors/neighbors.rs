@@ -164,6 +164,7 @@ fn counted_breaks(case: &ServiceCase, node: usize, old: ServiceFault) -> Vec<Nei
     };
     phases
         .into_iter()
+        .filter(|(_, phase)| breakage.suits(*phase))
         .flat_map(|phase| (1..=4).map(move |nth| (phase, nth)))
         .filter_map(vary)
         .collect()

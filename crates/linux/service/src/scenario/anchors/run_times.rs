@@ -63,6 +63,8 @@ pub struct Transmission {
     pub to: NodeId,
     /// One direction of a connection. It is even toward the end that has connected.
     pub stream: u64,
+    /// Whether it opens an HTTP/1 message, which an error can replace.
+    pub is_answerable: bool,
 }
 
 /// The start of a call's operation.

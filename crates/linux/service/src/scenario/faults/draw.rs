@@ -1,13 +1,13 @@
 //! Adds the faults that only services have to generated cases.
 
-use super::{Effect, ROLLOUT_PAUSE, ServiceFault};
+use super::{Effect, OUTLASTING_REPEATS, ROLLOUT_PAUSE, ServiceFault};
 use crate::kinds::pick;
 use crate::options::ClientKind;
 use crate::scenario::timing::{self, moment};
 use crate::scenario::{Group, Service, ServiceCase};
 use node::{Rng, mix};
 use std::time::Duration;
-use world::parts::{Breakage, LookupFault, Phase, ServiceKind};
+use world::parts::{Breakage, ErrorStatus, LookupFault, Phase, ServiceKind};
 use world::{FaultKind, Faults};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -76,7 +76,7 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], s
         let victims = victims(drawer.case, service, kind);
         let most = match kind {
             ServiceKind::EarlyCrash | ServiceKind::Upgrade | ServiceKind::StalledSync => 1,
-            ServiceKind::Reset | ServiceKind::ClockStep => 4,
+            ServiceKind::Reset | ServiceKind::ErrorReply | ServiceKind::ClockStep => 4,
             _ => 2,
         };
         for _ in 0..=drawer.rng.below(most) {
@@ -120,6 +120,7 @@ impl Drawer<'_> {
             ServiceKind::Upgrade => return self.add_rollouts(node),
             ServiceKind::Dns => return self.add_dns(node),
             ServiceKind::StalledSync => return self.add_stall(node),
+            ServiceKind::ErrorReply => return self.add_error_reply(node),
             ServiceKind::SmallBuffers => {
                 return self.add(node, (None, ms(0)), Effect::SmallBuffers);
             }
@@ -193,6 +194,24 @@ impl Drawer<'_> {
             let (lookups, lasts) = (LookupFault::Vanish, self.case.heal_at);
             self.add(node, (None, ms(0)), Effect::Dns { lookups, lasts });
         }
+    }
+
+    /// Answers one of a machine's next HTTP requests with an error, once or repeatedly.
+    fn add_error_reply(&mut self, node: usize) {
+        let when = self.when(ms(0));
+        let rng = &mut self.rng;
+        let phase = pick(rng, &[Phase::Request, Phase::Reply { bytes: 0 }]);
+        let repeats = pick(rng, &[0, OUTLASTING_REPEATS]);
+
+        let mut answers =
+            ErrorStatus::ALL.map(|status| Breakage::Answer { status, repeats }).to_vec();
+        answers.retain(|answer| answer.suits(phase));
+        let breakage = pick(rng, &answers);
+
+        // One call of a library may take a dozen requests, and its commit is among the last.
+        let most = pick(rng, &[2, 4, 16]);
+        let nth = 1 + rng.below(most) as u32;
+        self.add(node, when, Effect::Break { phase, nth, breakage });
     }
 
     /// Stalls a machine's syncs for longer than the timeouts that usually guard them.

@@ -15,6 +15,9 @@ use world::parts::{Breakage, LookupFault, Phase, ServiceKind};
 /// The time from one machine of a system being ready to the next one's deployment.
 pub(crate) const ROLLOUT_PAUSE: Duration = Duration::from_secs(1);
 
+/// How often an error repeats if it is to outlast a library's retries. Few try more than ten times.
+pub const OUTLASTING_REPEATS: u8 = 12;
+
 /// A fault on one machine, its connections or its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -75,8 +78,7 @@ pub(crate) enum Effect {
 impl Effect {
     pub(crate) fn kind(self) -> ServiceKind {
         match self {
-            Self::Break { breakage: Breakage::Silence, .. } => ServiceKind::HalfOpen,
-            Self::Break { .. } => ServiceKind::Reset,
+            Self::Break { breakage, .. } => breakage.kind(),
             Self::Dns { .. } => ServiceKind::Dns,
             Self::NewAddress { .. } => ServiceKind::NewAddress,
             Self::EarlyCrash { .. } => ServiceKind::EarlyCrash,
@@ -92,6 +94,9 @@ impl Effect {
     /// Describes it, on the machine with this name.
     pub(crate) fn describe(self, name: &str) -> String {
         match self {
+            Self::Break { breakage: Breakage::Answer { status, .. }, .. } => {
+                format!("error reply {status} on a connection with {name}")
+            }
             Self::Break { .. } => format!("{} of a connection with {name}", self.kind()),
             Self::Dns { lookups, lasts } => {
                 let what = match lookups {
@@ -125,6 +130,16 @@ impl Effect {
     /// Returns effects of the same kind that are easier to understand.
     fn simpler(self) -> Vec<Self> {
         match self {
+            Self::Break {
+                phase,
+                nth,
+                breakage: breakage @ Breakage::Answer { status, repeats },
+            } => {
+                let fewer = [0, repeats / 2, repeats.saturating_sub(1)].map(|repeats| {
+                    Self::Break { phase, nth, breakage: Breakage::Answer { status, repeats } }
+                });
+                [Self::Break { phase, nth: 1, breakage }].into_iter().chain(fewer).collect()
+            }
             Self::Break { phase, nth, breakage } => {
                 let plain =
                     if let Phase::Reply { .. } = phase { Phase::Reply { bytes: 0 } } else { phase };

@@ -12,8 +12,8 @@ use crate::sweep::plan::ordered_steps;
 use crate::sweep::steps;
 use crate::sweep::targets::Target;
 use Deviation::{
-    Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, StoreLoss, Timeout,
-    Together,
+    Close, Crash, Duplicate, ErrorReply, Hold, IdleReset, LastingError, Outage, PowerLoss, Reset,
+    Retry, Stall, StoreLoss, Timeout, Together,
 };
 use history::requests::Request;
 use service::Service;
@@ -26,8 +26,8 @@ const MAX_PAIRS: usize = 150;
 /// The most commits of one write in the first pass. An import may commit each of its rows.
 pub(super) const MAX_COMMITS: usize = 12;
 
-pub(super) const FAULTS: [Deviation; 7] =
-    [Reset, Crash, IdleReset, Stall, Timeout, PowerLoss, Outage];
+pub(super) const FAULTS: [Deviation; 10] =
+    [Reset, Crash, IdleReset, Close, ErrorReply, LastingError, Stall, Timeout, PowerLoss, Outage];
 
 /// Two writes, by their indices.
 #[derive(Clone, Copy)]
@@ -87,6 +87,7 @@ pub(super) fn own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
     cases.extend(at_steps(service, target, &[Together(scene.own.index)], &[0]));
     cases.extend(faults_at_commits(service, target, commits(target)));
     cases.extend(store_losses(service, target));
+    cases.extend(errors_between_services(service, target));
     cases
 }
 
@@ -202,7 +203,7 @@ fn faults_at_commits(
 
     // If the answer to a commit is lost, the server may repeat it, or undo only its other work.
     let answers = commits.iter().filter_map(|commit| steps::reply_to(&target.steps, *commit));
-    cases.extend(at_steps(service, target, &[Reset], &Vec::from_iter(answers)));
+    cases.extend(at_steps(service, target, &[Reset, Close], &Vec::from_iter(answers)));
 
     // A crash just after the reply shows whether the write was durable by then. If the test allows
     // no crash, and the server has no connection to a store, a reset can only lose that reply.
@@ -213,6 +214,24 @@ fn faults_at_commits(
         cases.extend(at_steps(service, target, &[Stall], &commits));
     }
     cases
+}
+
+/// Answers each HTTP call of one server to another with an error, before and after its effect. A
+/// read counts too, because its caller may take an error for "not found".
+fn errors_between_services(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
+    let is_between_servers = |index: &usize| {
+        let step = &target.steps[*index];
+        step.is_answerable() && step.peer().is_some_and(|to| to.index() < target.case.nodes.len())
+    };
+    let messages = (0..target.steps.len()).filter(is_between_servers).collect();
+
+    // Each call is two messages.
+    at_steps(
+        service,
+        target,
+        &[ErrorReply, LastingError],
+        &first_and_last(messages, 2 * MAX_COMMITS),
+    )
 }
 
 /// Stops each machine that has got a commit, once the client has its reply.
@@ -232,11 +251,15 @@ fn reply_to_client(target: &Target) -> Vec<usize> {
 
 /// Returns the first and the last commits of a target.
 pub(super) fn commits(target: &Target) -> Vec<usize> {
-    let mut commits = steps::commits(&target.steps);
-    if commits.len() > MAX_COMMITS {
-        commits.drain(MAX_COMMITS / 2..commits.len() - MAX_COMMITS / 2);
+    first_and_last(steps::commits(&target.steps), MAX_COMMITS)
+}
+
+/// Drops steps from the middle, until at most `limit` are left.
+fn first_and_last(mut steps: Vec<usize>, limit: usize) -> Vec<usize> {
+    if steps.len() > limit {
+        steps.drain(limit / 2..steps.len() - limit / 2);
     }
-    commits
+    steps
 }
 
 pub(super) fn at_each_step(

@@ -1,0 +1,243 @@
+//! Answers an HTTP request with an error, as a proxy between a connection's ends does.
+//!
+//! This is one of the ways in which `breaks` ends a connection: the server sees it close, and the
+//! caller reads a status first. The proxy takes all that the caller still sends, because a reset
+//! would hide that status. An error may *repeat* for the caller's next attempts, to outlast the
+//! retries of its library.
+
+use super::State;
+use super::output::{Content, Flow, Segment};
+use crate::id::Id;
+use crate::log::Activity;
+use crate::state::Kernel;
+use crate::trigger::ConnectionFault;
+use node::{Map, Set};
+use std::collections::BTreeMap;
+use wire::http::{Conversation, Transport};
+use world::parts::{Breakage, ErrorStatus, Phase};
+
+const SECOND: u64 = 1_000_000_000;
+/// How long after an attempt the next one is expected, besides the time that all have taken so far.
+/// A backoff that doubles stays within that.
+const RETRY_GAP: u64 = 10 * SECOND;
+/// How long an error repeats, at most.
+const LONGEST_REPEAT: u64 = 60 * SECOND;
+/// Is added to the logged positions of an error's bytes, so that they match no send of the server.
+const FORGED_OFFSET: u64 = 1 << 48;
+
+/// Two machines that have had a connection which may carry HTTP.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct HttpLink {
+    /// The machine that has connected.
+    pub caller: Id,
+    /// The other one.
+    pub server: Id,
+    /// What the connection has used.
+    pub transport: Transport,
+}
+
+/// An error that the next attempts at a request get too.
+struct Repeat {
+    /// The fault, with the number of attempts that are left as its `repeats`.
+    fault: ConnectionFault,
+    caller: Id,
+    server: Id,
+    title: String,
+    began_at: u64,
+    /// When the caller is taken to have given up.
+    ends_at: u64,
+}
+
+/// The error on one connection.
+#[derive(Clone, Copy)]
+struct Answer {
+    status: ErrorStatus,
+    /// Its place in the stream of replies.
+    sequence: u64,
+    is_sent: bool,
+}
+
+/// The HTTP of all connections between two machines. The maps' keys are connections' numbers.
+#[derive(Default)]
+pub(super) struct Http {
+    conversations: BTreeMap<usize, Conversation>,
+    answers: Map<usize, Answer>,
+    repeats: Vec<Repeat>,
+    links: Set<HttpLink>,
+}
+
+impl Http {
+    pub(super) fn follow(&mut self, connection: usize) {
+        self.conversations.insert(connection, Conversation::default());
+    }
+
+    pub(super) fn forget(&mut self, connection: usize) {
+        self.conversations.remove(&connection);
+    }
+
+    /// Returns the position at which the log has bytes that a socket reads at `offset`.
+    pub(super) fn logged_offset(&self, flow: Option<Flow>, offset: u64) -> u64 {
+        let callers = flow.filter(|flow| flow.initiator);
+        match callers.and_then(|flow| self.answers.get(&flow.number)) {
+            Some(answer) if offset >= answer.sequence => offset + FORGED_OFFSET,
+            _ => offset,
+        }
+    }
+}
+
+impl Kernel {
+    pub(crate) fn http_links(&self) -> Vec<HttpLink> {
+        self.net.connections.http.links.iter().copied().collect()
+    }
+
+    /// Returns whether a caller may still try again, and would get an error.
+    pub(crate) fn is_repeating_error(&self) -> bool {
+        self.net.connections.http.repeats.iter().any(|repeat| self.now < repeat.ends_at)
+    }
+
+    pub(crate) fn end_repeated_errors(&mut self) {
+        self.net.connections.http.repeats.clear();
+    }
+
+    /// Follows a send, whose bytes have just been queued. Returns whether an error can replace it.
+    pub(super) fn follow_http(&mut self, id: usize, bytes: &[u8]) -> bool {
+        let socket = &self.net.tcp[id];
+        let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return false };
+        let http = &mut self.net.connections.http;
+        let Some(conversation) = http.conversations.get_mut(&flow.number) else { return false };
+
+        let was_known = conversation.transport().is_some();
+        let opens = match flow.initiator {
+            true => conversation.add_request(bytes),
+            false => conversation.add_reply(bytes),
+        };
+        if !was_known && let Some(transport) = conversation.transport() {
+            http.links.insert(HttpLink { caller: socket.common.machine, server: peer, transport });
+        }
+
+        if conversation.is_lost() && !opens && !http.answers.contains_key(&flow.number) {
+            http.forget(flow.number);
+        }
+        opens && self.has_room_for_answer(id, bytes.len())
+    }
+
+    /// Returns whether the connection is open, and an error would follow all earlier replies.
+    fn has_room_for_answer(&self, id: usize, len: usize) -> bool {
+        let Some(other) = self.other_end(id).map(|other| &self.net.tcp[other]) else {
+            return false;
+        };
+        let socket = &self.net.tcp[id];
+        match socket.flow.is_some_and(|flow| flow.initiator) {
+            true => {
+                matches!(other.state, State::SynReceived | State::Established)
+                    && other.unsent() == 0
+            }
+            false => socket.unsent() == len,
+        }
+    }
+
+    /// Takes the repeat of an error that is due for the request which a socket has just opened.
+    pub(super) fn take_repeat(&mut self, id: usize) -> Option<ConnectionFault> {
+        let socket = &self.net.tcp[id];
+        let flow = socket.flow.filter(|flow| flow.initiator)?;
+        let http = &mut self.net.connections.http;
+        let title = http.conversations.get(&flow.number)?.title();
+
+        http.repeats.retain(|repeat| self.now < repeat.ends_at);
+        let is_due = |repeat: &Repeat| {
+            repeat.caller == socket.common.machine
+                && Some(repeat.server) == flow.peer
+                && repeat.title == title
+        };
+        let index = http.repeats.iter().position(is_due)?;
+        let repeat = &mut http.repeats[index];
+        let so_far = self.now - repeat.began_at;
+        repeat.ends_at = repeat.began_at + (2 * so_far + RETRY_GAP).min(LONGEST_REPEAT);
+
+        let breakage = Breakage::Answer { status: ErrorStatus::UNAVAILABLE, repeats: 0 };
+        let fault = ConnectionFault { phase: Phase::Request, breakage, ..repeat.fault };
+        match &mut repeat.fault.breakage {
+            Breakage::Answer { repeats: left @ 2.., .. } => *left -= 1,
+            _ => _ = http.repeats.remove(index),
+        }
+        Some(fault)
+    }
+
+    /// Replaces the message that a socket has just opened by an error.
+    pub(super) fn answer_with_error(&mut self, id: usize, fault: &ConnectionFault) {
+        let Breakage::Answer { status, repeats } = fault.breakage else { return };
+        let Some(other) = self.other_end(id) else { return };
+        let is_request = self.net.tcp[id].flow.is_some_and(|flow| flow.initiator);
+        let [calling, serving] = if is_request { [id, other] } else { [other, id] };
+        let [caller, server] = [calling, serving].map(|end| self.net.tcp[end].common.machine);
+        let Some(flow) = self.net.tcp[calling].flow else { return };
+
+        let [requested, replied] = [calling, serving].map(|end| self.net.tcp[end].sender.next);
+        let content = Content::Data { sequence: requested, bytes: Vec::new(), fin: true };
+        self.transmit(caller, Segment { flow, acknowledged: replied, window_end: 0, content });
+        self.net.connections.broken.insert(flow.number, fault.breakage);
+
+        let http = &mut self.net.connections.http;
+        http.answers.insert(flow.number, Answer { status, sequence: replied, is_sent: false });
+        let Some(conversation) = http.conversations.get(&flow.number) else { return };
+        if repeats > 0 {
+            http.repeats.push(Repeat {
+                fault: *fault,
+                caller,
+                server,
+                title: conversation.title().to_owned(),
+                began_at: self.now,
+                ends_at: self.now.saturating_add(RETRY_GAP),
+            });
+        }
+
+        let title = conversation.short_title();
+        let when = if is_request { "before" } else { "after" };
+        let text = format!("answers {title} with {status}, {when} its effect");
+        self.record(server, Activity::Answer(fault.id), Some(caller), text, &[]);
+        self.send_answer_if_due(calling);
+    }
+
+    /// Sends the error of a caller's connection, if it has one, once its whole request is there.
+    /// Many clients read nothing before that.
+    pub(super) fn send_answer_if_due(&mut self, id: usize) {
+        let socket = &self.net.tcp[id];
+        let Some(flow @ Flow { initiator: true, peer: Some(server), .. }) = socket.flow else {
+            return;
+        };
+        let Http { conversations, answers, .. } = &mut self.net.connections.http;
+        let Some(answer) = answers.get_mut(&flow.number).filter(|answer| !answer.is_sent) else {
+            return;
+        };
+        let is_whole = conversations.get(&flow.number).is_none_or(Conversation::awaits_reply);
+        if !is_whole && socket.sender.fin.is_none() {
+            return;
+        }
+
+        answer.is_sent = true;
+        let Answer { status, sequence, .. } = *answer;
+        let reason = status.reason();
+        let head =
+            format!("HTTP/1.1 {status} {reason}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+        let content = Content::Data { sequence, bytes: head.into_bytes(), fin: true };
+
+        let caller = socket.common.machine;
+        let acknowledged = socket.sender.next;
+        let flow = flow.reversed(caller);
+        self.put_on_link(server, caller, Segment { flow, acknowledged, window_end: 0, content });
+    }
+
+    /// Acknowledges a caller's segment in the place of its server, which never gets it.
+    pub(super) fn swallow(&mut self, caller: Id, server: Id, segment: &Segment) {
+        let acknowledged = match &segment.content {
+            Content::Data { sequence, bytes, fin } => {
+                sequence + bytes.len() as u64 + u64::from(*fin)
+            }
+            _ => 0,
+        };
+        let flow = segment.flow.reversed(caller);
+        let window_end = u64::MAX;
+        let content = Content::Ack;
+        self.put_on_link(server, caller, Segment { flow, acknowledged, window_end, content });
+    }
+}
