@@ -12,7 +12,9 @@ mod threads;
 pub use addresses::{add_alias, ip, masquerade};
 pub use damage::{resume_syncs, rot, stall_syncs};
 pub use logs::{effects, exchange_records, records, take_excerpts};
-pub use sockets::{abandoned_connections, connection_count, shrink_buffers, traffic};
+pub use sockets::{
+    abandoned_connections, answers, connection_count, http_links, shrink_buffers, traffic,
+};
 pub use threads::{
     Preempted, clear_schedule, has_deadlocked, is_idle, preemptions, set_schedule, survey,
     use_old_timing, watch_for_deadlock,
@@ -24,8 +26,8 @@ use crate::fs::lookups::Lookup;
 use crate::fs::sharing::FileChange;
 use crate::host::{settle, with_kernel};
 use crate::id::{ContainerId, Id};
+use crate::net::Closing;
 use crate::net::dns::NameFault;
-use crate::net::{Closing, HttpLink};
 use crate::os::fingerprint::Observation;
 use crate::program::{Job, Program, ProgramCall, Report};
 use crate::trigger::{Action, ConnectionFault, Cue, PacketTrigger, Trigger};
@@ -394,11 +396,6 @@ pub fn network_backlog() -> Option<u64> {
 /// error that repeats.
 pub fn is_outlasting_caller() -> bool {
     with_kernel(|kernel| kernel.is_stalling() || kernel.is_repeating_error())
-}
-
-/// Returns the pairs of machines whose connections have carried HTTP or TLS.
-pub fn http_links() -> Vec<HttpLink> {
-    with_kernel(|kernel| kernel.http_links())
 }
 
 /// Sets a machine's clocks. Waits and timers for a time on its wall clock follow the change.

@@ -100,7 +100,7 @@ pub use load::Load;
 pub use log::{Activity, Message, PacketFault, Record};
 pub use machine::{CallNumber, Point, Preemption, Schedule, Traffic};
 pub use net::dns::NameFault;
-pub use net::{Abandoned, Closing, HttpLink};
+pub use net::{Abandoned, Answer, Closing, HttpLink};
 pub use os::child::{Instruction, programs_are_supported};
 pub use os::code::Access;
 pub use os::files::{set_project_root, use_host_paths};

@@ -115,6 +115,9 @@ pub struct Options {
     /// The names of the commands with which an operator acts on those machines.
     #[doc(hidden)]
     pub admin: &'static [&'static str],
+    /// The groups of machines whose writes to their disks get no cases of the sweep.
+    #[doc(hidden)]
+    pub unswept_disks: &'static [&'static str],
     /// Whether the calls are transactions, which show little unless they overlap.
     #[doc(hidden)]
     pub has_transactions: bool,

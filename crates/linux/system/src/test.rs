@@ -117,6 +117,9 @@ fn options(file: &File) -> Options {
     options.servers = replicas::servers(file).map(|name| leak(&name.to_owned()));
     let admin = file.workload.iter().flat_map(|workload| workload.admin.keys());
     options.admin = admin.map(|name| leak(name.get_ref())).collect::<Vec<_>>().leak();
+    let unswept = file.machines.iter().filter(|(_, group)| group.sweep_disk == Some(false));
+    let hosts = unswept.map(|(table, group)| leak(&group.host(table.get_ref()).to_owned()));
+    options.unswept_disks = hosts.collect::<Vec<_>>().leak();
     options.has_transactions = file.workload.iter().any(|workload| workload.transactions.is_some());
 
     // A script has faults of its own.

@@ -25,6 +25,7 @@ mod drift;
 mod duplicates;
 mod edits;
 mod effects;
+mod error_replies;
 mod evidence;
 mod exits;
 mod green;

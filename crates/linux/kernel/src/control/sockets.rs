@@ -1,9 +1,9 @@
-//! The controls that tell whether a server still serves its clients, and that size its buffers.
+//! The controls that tell how a server serves its clients, and that size its buffers.
 
 use crate::host::with_kernel;
 use crate::id::Id;
 use crate::machine::Traffic;
-use crate::net::Abandoned;
+use crate::net::{Abandoned, Answer, HttpLink};
 
 /// Gives a machine's later TCP connections with other machines small buffers, until
 /// [`heal_network`](super::heal_network). The log has `fault` wherever that has an effect.
@@ -24,4 +24,14 @@ pub fn connection_count() -> usize {
 /// Returns the abandoned ones among the first `limit` TCP connections.
 pub fn abandoned_connections(limit: usize) -> Vec<Abandoned> {
     with_kernel(|kernel| kernel.abandoned_connections(limit))
+}
+
+/// Returns the pairs of machines whose connections have carried HTTP or TLS.
+pub fn http_links() -> Vec<HttpLink> {
+    with_kernel(|kernel| kernel.http_links())
+}
+
+/// Returns the errors with which faults have answered HTTP requests, by their connections' numbers.
+pub fn answers() -> node::Map<usize, Answer> {
+    with_kernel(|kernel| kernel.answers())
 }

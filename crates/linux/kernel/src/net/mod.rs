@@ -16,7 +16,7 @@ mod unix;
 pub(crate) use inet::{ETHERNET_MTU, LOOPBACK_MTU, SUBNET_MASK};
 pub(crate) use socket::{Address, Ancillary, Read, SOMAXCONN, Socket};
 pub(crate) use tcp::round_deferral;
-pub use tcp::{Abandoned, Closing, HttpLink};
+pub use tcp::{Abandoned, Answer, Closing, HttpLink};
 pub(crate) use unix::{UnixKey, UnixName};
 
 use crate::id::Id;

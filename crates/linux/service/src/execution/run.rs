@@ -247,6 +247,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         let evidence = shared.state().take_evidence();
         shared.state().keep_disk(None);
         shared.state().trace.captured = control::take_captured();
+        shared.state().trace.answers = control::answers();
 
         // The run is over, so what is allocated from here on may depend on the detail.
         let lookups = control::lookups();

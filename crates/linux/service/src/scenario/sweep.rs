@@ -195,6 +195,11 @@ impl Service {
         self.can_hit(&machine.name, kind)
     }
 
+    /// Returns whether a machine's writes to its disk get cases.
+    pub fn sweeps_disk(&self, machine: &Config) -> bool {
+        !self.options.unswept_disks.contains(&&*machine.name.0)
+    }
+
     /// Returns how long a machine first took to get ready, or zero if the test does not wait.
     pub fn start_time(&self, machine: &Config) -> Duration {
         let first_start = self.group(&machine.name).and_then(|group| group.first_start);

@@ -212,6 +212,8 @@ pub(crate) struct Group {
     pub(crate) restart: Option<Restart>,
     #[serde(default, deserialize_with = "machine_faults")]
     pub(crate) faults: Option<Faults>,
+    /// Whether the sweep tries its writes to its disk, besides its messages.
+    pub(crate) sweep_disk: Option<bool>,
     #[serde(default)]
     pub(crate) aliases: Vec<Spanned<String>>,
     pub(crate) duplicate: Option<Spanned<Duplicate>>,

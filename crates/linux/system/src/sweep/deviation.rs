@@ -105,8 +105,12 @@ pub(crate) fn case(
         return (index < ATTEMPTS_TOGETHER).then_some(case);
     }
 
-    // A fault after a message must follow all of it: a head without its body acknowledges nothing.
     let step = target.steps.get(index)?;
+    if step.peer().is_none() && !service.sweeps_disk(case.nodes.get(step.effect.node.index())?) {
+        return None;
+    }
+
+    // A fault after a message must follow all of it: a head without its body acknowledges nothing.
     let follows_step =
         matches!(deviation, Deviation::PowerLoss | Deviation::StoreLoss(_) | Deviation::IdleReset);
     let step = if follows_step { &step.at_end() } else { step };

@@ -45,6 +45,8 @@ pub struct Exchange {
     pub reply: Option<String>,
     /// Whether that is an error.
     pub is_error: bool,
+    /// The status that a fault has given the caller instead.
+    pub forged_status: Option<u16>,
     /// Whether it gets another reply when the run's operations are made one at a time.
     pub differs_from_serial: bool,
     /// When the request was sent.

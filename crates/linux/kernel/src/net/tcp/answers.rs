@@ -50,10 +50,11 @@ struct Repeat {
 
 /// The error on one connection.
 #[derive(Clone, Copy)]
-struct Answer {
-    status: ErrorStatus,
+pub struct Answer {
+    /// Its status.
+    pub status: ErrorStatus,
     /// Its place in the stream of replies.
-    sequence: u64,
+    pub sequence: u64,
     is_sent: bool,
 }
 
@@ -88,6 +89,10 @@ impl Http {
 impl Kernel {
     pub(crate) fn http_links(&self) -> Vec<HttpLink> {
         self.net.connections.http.links.iter().copied().collect()
+    }
+
+    pub(crate) fn answers(&self) -> Map<usize, Answer> {
+        self.net.connections.http.answers.clone()
     }
 
     /// Returns whether a caller may still try again, and would get an error.

@@ -16,7 +16,7 @@ mod stall;
 mod timers;
 
 pub use abandoned::Abandoned;
-pub use answers::HttpLink;
+pub use answers::{Answer, HttpLink};
 pub use breaks::Closing;
 pub(super) use output::Segment;
 pub(crate) use timers::round_deferral;

@@ -72,6 +72,8 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) closings: Vec<kernel::Closing>,
     /// What was sent on each stream, once the run has ended.
     pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
+    /// The error replies of faults, by their connections' numbers, once the run has ended.
+    pub(in crate::execution) answers: node::Map<usize, kernel::Answer>,
     /// The sends and the writes that may be JSON, and the number of their bytes.
     pub(in crate::execution) json: Vec<(Carrier, Vec<u8>)>,
     pub(in crate::execution) json_bytes: usize,

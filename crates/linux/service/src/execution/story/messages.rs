@@ -189,6 +189,7 @@ impl<'a> Streams<'a> {
             request,
             reply,
             is_error: exchange.is_error,
+            forged_status: None,
             differs_from_serial: false,
             sent_at: request_time(End::Sender { stream: request_stream(connection) })?,
             read_at: request_time(End::Receiver { stream: request_stream(connection) }),
@@ -264,12 +265,19 @@ impl State {
                 opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
             }
 
+            let mut answer = self.trace.answers.get(&(connection as usize));
             for mut exchange in decoded {
                 // Mask before shortening, which could cut a secret in two.
                 for message in exchange.messages() {
                     SECRETS.mask(&mut message.text);
                 }
-                let Some(summary) = streams.summarize(connection, &exchange) else { continue };
+                let Some(mut summary) = streams.summarize(connection, &exchange) else { continue };
+
+                // An error belongs to the first request whose reply does not end before it.
+                let reply_end = exchange.reply.as_ref().map(|reply| reply.bytes.end as u64);
+                let own =
+                    answer.take_if(|answer| reply_end.is_none_or(|end| end > answer.sequence));
+                summary.forged_status = own.map(|answer| answer.status.into());
 
                 // A name can reach a saved case, and a password in protobuf has no key to find.
                 let name =

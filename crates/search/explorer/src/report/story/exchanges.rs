@@ -103,7 +103,13 @@ impl Placed<'_> {
 
     /// Formats the reply, or says how far the exchange got.
     fn reply(&self) -> String {
-        let Exchange { read_at, replied_at, received_at, reply, .. } = self.exchange;
+        let Exchange { read_at, replied_at, received_at, reply, forged_status, .. } = self.exchange;
+        match (forged_status, reply) {
+            (Some(status), Some(reply)) => return format!("→ {reply} ✗ replaced by {status}"),
+            (Some(status), None) => return format!("→ {status} ✗ never read"),
+            (None, _) => {}
+        }
+
         if read_at.is_none() {
             return "✗ never read".to_owned();
         }

@@ -60,9 +60,16 @@ pub(super) fn lines(
 /// Returns the node that first received each call.
 fn first_targets(events: &[TraceEvent], has_syscalls: bool) -> FxHashMap<Origin, NodeId> {
     let mut first_targets = FxHashMap::default();
+    let mut callers = FxHashSet::default();
     for event in events {
+        if event.what == EventKind::Invoke {
+            callers.insert((event.origin, event.node));
+        }
+
+        // A caller can read an error reply to a request that no node has received.
+        let is_at_caller = callers.contains(&(event.origin, event.node));
         let arrives = matches!(event.what, EventKind::Request | EventKind::Drop)
-            || has_syscalls && event.what == EventKind::Receive;
+            || has_syscalls && event.what == EventKind::Receive && !is_at_caller;
         if let (true, Some(origin @ Origin::Call(_))) = (arrives, event.origin) {
             first_targets.entry(origin).or_insert(event.node);
         }
