@@ -30,7 +30,7 @@ check_lint() {
   programs+=(tests/systems/{antithesis,etcd,races,requests} tests/conformance/syscalls)
   programs+=(.github/scripts ci/cpu.py ci/tools examples/workflows/file_issues.py tests/benchmarks/three-way)
   # The adapters' types need their libraries, so the check `libraries` covers those.
-  local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
+  local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders,s3}) directory
   others+=(tests/{systems/images,conformance/like-docker} crates/linux/system/src/config/compose "${saved[@]}")
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
@@ -44,11 +44,12 @@ check_lint() {
     tests/systems/{clusters,images/{systems,python}} crates/linux/system/src/config/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
+  "$tools/bin/mypy" --strict --ignore-missing-imports --cache-dir "$tools/mypy" examples/s3
 
   # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
   (cd crates/search/html-report/web && npm run --silent check)
   crates/search/html-report/web/node_modules/.bin/eslint --config crates/search/html-report/web/eslint.config.js \
-    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs tests/systems/images/node/*.mjs
+    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs examples/s3/*.mjs tests/systems/images/node/*.mjs
 
   # The fuzz targets are a workspace of their own, with their own lock file.
   cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null

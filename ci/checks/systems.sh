@@ -281,6 +281,36 @@ check_clusters() {
   PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh
 }
 
+# Tests the files of examples/s3, and repeats the bug that has no fixed release on the host.
+check_s3() {
+  local recipes=(minio delta icechunk lance slatedb django-storages-1.{11.1,12.3})
+  recipes+=(netlify-blobs-{10.7.12,11.1.15})
+  # shellcheck source=/dev/null
+  source ci/checks/programs.sh
+  provision apt-get install jq npm python3-pip python3-venv
+  provision examples/recipes/install.sh "${recipes[@]}"
+  need jq node
+  examples/recipes/install.sh --check "${recipes[@]}" || skip "needs the packages of ${recipes[*]}"
+  cargo build --bin tribunal --locked
+  cp -r examples/s3 "$work"
+  ln -s "$root/examples/recipes" "$work"
+  cd "$work/s3" || return
+
+  cluster_is violated django-storages.toml 40
+  grep -q "was overwritten" "$work/output" || fail "$(<"$work/output")"
+  sed s/storages-1.11.1/storages-1.12.3/ django-storages.toml >fixed.toml
+  cluster_is holds fixed.toml 100
+
+  cluster_is violated netlify-blobs.toml 40
+  fails_with "delivery / lost"
+  sed s/blobs-10.7.12/blobs-11.1.15/ netlify-blobs.toml >fixed.toml
+  cluster_is holds fixed.toml 100
+
+  cluster_is violated icechunk.toml 40
+  step python3 on_the_host.py icechunk icechunk_repository.py
+  for file in delta lance slatedb; do cluster_is holds $file.toml 40; done
+}
+
 # Runs each test of the current package under $2 seeds, with the command line $1. Prints the name of
 # each that fails, with its number of cases.
 failing_races() {

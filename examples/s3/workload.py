@@ -19,7 +19,7 @@ def add_each(add: Callable[[int], None], refusal: tuple[type[Exception], ...]) -
             try:
                 add(number)
             except refusal as error:
-                record(type="fail", f="add", error=repr(error), refused=True)
+                record(type="fail", f="add", error=repr(error))
             except Exception as error:
                 record(type="info", f="add", error=repr(error))
             else:

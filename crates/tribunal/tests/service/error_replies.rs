@@ -85,7 +85,8 @@ async fn put(stream: &mut BufReader<TcpStream>, path: &str, awaits_continue: boo
 
 /// Writes two paths on one connection, and compares each outcome with what the server has stored.
 async fn write(id: u32, stored: Stored, bug: Bug) -> Result<u32, Failure> {
-    let connect = async || BufReader::new(TcpStream::connect("store:7000").await.expect("a server"));
+    let connect =
+        async || BufReader::new(TcpStream::connect("store:7000").await.expect("a server"));
     let mut stream = connect().await;
 
     for path in [format!("/{id}/a"), format!("/{id}/b")] {

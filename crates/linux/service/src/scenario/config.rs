@@ -3,6 +3,7 @@
 
 mod preemption;
 mod races;
+mod saved;
 mod settings;
 
 pub(crate) use preemption::{Access, Instruction, Place, Preemption, Surroundings};
@@ -30,7 +31,7 @@ pub struct Name(pub String);
 
 /// A machine's configuration. If its choices are the defaults, only its name is saved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(from = "Saved", into = "Saved")]
+#[serde(from = "saved::Saved", into = "saved::Saved")]
 pub struct Config {
     pub(crate) name: Name,
     pub(crate) choices: Choices,
@@ -151,51 +152,6 @@ pub(crate) struct PlacedError {
     pub(crate) syscall: Syscall,
     pub(crate) nth: u32,
     pub(crate) error: IoError,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(untagged, deny_unknown_fields, expecting = "expected a name, or valid choices and anchors")]
-#[expect(clippy::large_enum_variant, reason = "it exists only during serialization")]
-enum Saved {
-    Plain(Name),
-    Full {
-        name: Name,
-        #[serde(default, skip_serializing_if = "is_default")]
-        scene: Option<String>,
-        #[serde(default, skip_serializing_if = "is_default")]
-        vary: BTreeMap<String, String>,
-        #[serde(default, skip_serializing_if = "is_default")]
-        choices: Choices,
-        #[serde(default, skip_serializing_if = "is_default")]
-        faults: Vec<ServiceFault>,
-        #[serde(default, skip_serializing_if = "is_default")]
-        case: SavedSettings,
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        anchors: Vec<Anchor>,
-    },
-}
-
-impl From<Saved> for Config {
-    fn from(saved: Saved) -> Self {
-        match saved {
-            Saved::Plain(name) => name.into(),
-            Saved::Full { name, choices, faults, case, anchors, scene, vary } => {
-                Self { name, choices, faults, case, anchors, scene, vary }
-            }
-        }
-    }
-}
-
-impl From<Config> for Saved {
-    fn from(config: Config) -> Self {
-        let is_plain = config == config.name.clone().into();
-        let Config { name, choices, faults, case, anchors, scene, vary } = config;
-        if is_plain {
-            Self::Plain(name)
-        } else {
-            Self::Full { name, choices, faults, case, anchors, scene, vary }
-        }
-    }
 }
 
 impl From<Name> for Config {

@@ -65,7 +65,8 @@ pub(crate) enum Deviation {
     /// A reply's connection is closed instead. Libraries tell that from a reset: many take it for a
     /// stale connection of their pool, and silently send the request again.
     Close,
-    /// An HTTP reply is replaced by a 503, so a retry meets the first attempt's effect.
+    /// One HTTP message is replaced by an error. A reply gets 503, so a retry meets the first
+    /// attempt's effect. A request gets 429, which a caller may take for a lasting refusal.
     ErrorReply,
     /// An HTTP request or its reply is replaced by a 503, and every retry gets one too.
     LastingError,
@@ -128,10 +129,11 @@ pub(crate) fn case(
         Deviation::Close if step.is_reply() => {
             builder.break_connection(Breakage::Close, Duration::ZERO)
         }
-        Deviation::ErrorReply if step.is_reply() => builder.answer(0),
-        Deviation::LastingError => builder.answer(OUTLASTING_REPEATS),
         // A lost request is safe to repeat, however it was lost.
-        Deviation::Close | Deviation::ErrorReply => None,
+        Deviation::Close => None,
+        Deviation::ErrorReply if step.is_reply() => builder.answer(ErrorStatus::UNAVAILABLE, 0),
+        Deviation::ErrorReply => builder.answer(ErrorStatus::THROTTLED, 0),
+        Deviation::LastingError => builder.answer(ErrorStatus::UNAVAILABLE, OUTLASTING_REPEATS),
         Deviation::IdleReset => builder.reset_idle(),
         Deviation::Crash => builder.stop(
             step.effect.node,
@@ -311,14 +313,13 @@ impl Builder<'_> {
         self.hold(Duration::ZERO)
     }
 
-    /// Replaces an HTTP message by a 503. The run postpones the heal for as long as that repeats.
-    fn answer(&mut self, repeats: u8) -> Option<Duration> {
+    /// Replaces an HTTP message by an error. The run postpones the heal while that repeats.
+    fn answer(&mut self, status: ErrorStatus, repeats: u8) -> Option<Duration> {
         if !self.step.is_answerable() {
             return None;
         }
 
-        let breakage = Breakage::Answer { status: ErrorStatus::UNAVAILABLE, repeats };
-        self.break_connection(breakage, Duration::ZERO)
+        self.break_connection(Breakage::Answer { status, repeats }, Duration::ZERO)
     }
 
     /// Resets a connection after a reply, if the caller waits before it uses the connection again.

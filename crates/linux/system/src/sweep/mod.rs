@@ -25,7 +25,9 @@ use explorer::{Data, Finding};
 use plan::Plan;
 use service::judging::Rehearsals;
 use service::scenario::ServiceCase;
-use service::scenario::sweep::{Size, Sweep, anchors_of, fault_length, position, seed_at, step_of};
+use service::scenario::sweep::{
+    OUTLASTING_REPEATS, Size, Sweep, anchors_of, fault_length, position, seed_at, step_of,
+};
 use service::{Options, Service};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -161,10 +163,20 @@ impl Outline {
             requests: case.calls.iter().map(|call| call.op.clone()).collect(),
             fault_kind: fault.map(|fault| fault.kind.kind()),
             fault_length: fault.and_then(|fault| fault_length(&mut fault.kind.clone()).copied()),
-            breakage: case.nodes.iter().find_map(|node| node.breakage()),
+            breakage: case.nodes.iter().find_map(|node| node.breakage()).map(as_planned),
             anchored: anchor.and_then(|anchor| anchor.places),
             delay: anchor.map(|anchor| anchor.delay),
         }
+    }
+}
+
+/// Undoes the shrinking of an error's repeats.
+fn as_planned(breakage: Breakage) -> Breakage {
+    match breakage {
+        Breakage::Answer { status, repeats: 1.. } => {
+            Breakage::Answer { status, repeats: OUTLASTING_REPEATS }
+        }
+        other => other,
     }
 }
 

@@ -92,8 +92,14 @@ pub(crate) fn ordered_steps(
         indices.filter(|index| deviation::case(service, target, deviation, *index).is_some());
 
     // Bugs cluster around commits, so the few steps near a sync get every other turn.
-    let (near_sync, others): (Vec<_>, Vec<_>) =
+    let (mut near_sync, others): (Vec<_>, Vec<_>) =
         possible.partition(|index| target.steps.get(*index).is_some_and(|step| step.is_near_sync));
+
+    // These two make a caller repeat a write. That matters most for its commit, which comes last.
+    if matches!(deviation, Deviation::Close | Deviation::ErrorReply) {
+        near_sync.reverse();
+        return [near_sync, bisect(&others)].concat();
+    }
 
     interleave(&[bisect(&near_sync), bisect(&others)])
 }

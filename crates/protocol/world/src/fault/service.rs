@@ -140,10 +140,13 @@ impl Breakage {
 pub struct ErrorStatus(u16);
 
 impl ErrorStatus {
+    /// 429.
+    pub const THROTTLED: Self = Self(429);
     /// 503, which is the one that every client library retries.
     pub const UNAVAILABLE: Self = Self(503);
     /// All of them.
-    pub const ALL: [Self; 5] = [Self(429), Self(500), Self(502), Self::UNAVAILABLE, Self(504)];
+    pub const ALL: [Self; 5] =
+        [Self::THROTTLED, Self(500), Self(502), Self::UNAVAILABLE, Self(504)];
 
     /// Returns whether the request may have taken effect. Any proxy can give a gateway's errors
     /// then. But callers may trust a 429, and a service may promise that its 500 has rolled back.

@@ -346,8 +346,11 @@ impl State {
         // A test need not wait for its servers' first start. Requests begin only after that.
         let is_starting =
             !has_requests && kinds.is_empty() && self.clients.operations.succeeded == 0;
+        // No server can prevent an error that a fault gives the client itself.
+        let is_answered_by_fault = failure.is_some() && self.service.answered.contains(&client);
         if is_disturbed
             || is_starting
+            || is_answered_by_fault
             || self.recovery.counted.is_some()
             || !kinds.without(required).is_empty()
         {

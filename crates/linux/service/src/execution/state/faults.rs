@@ -84,6 +84,8 @@ pub(in crate::execution) struct ServiceFaults {
     /// Whether that machine is ready, and the rollout only pauses before the next one.
     pub(in crate::execution) is_settling: bool,
     pub(in crate::execution) moves: usize,
+    /// The machines and clients that a fault has given an error reply.
+    pub(in crate::execution) answered: node::Set<NodeId>,
     /// The kinds of all faults that have been injected, of either type.
     pub(in crate::execution) injected: Faults,
     pub(in crate::execution) clock_errors: ClockErrors,

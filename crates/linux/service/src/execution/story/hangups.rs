@@ -73,7 +73,9 @@ impl State {
         let mut waiting = unanswered(&self.trace.transfers);
         for &Closing { at, machine, peer, stream, verb } in &self.trace.closings {
             let (number, is_server) = connection(stream);
-            let is_unanswered = waiting.remove(&number).is_some();
+            // A fault's error reply is an answer, and has its own line.
+            let is_unanswered = waiting.remove(&number).is_some()
+                && !self.trace.answers.contains_key(&(number as usize));
             // A system's trace shows the end of the client's command instead.
             let is_hang_up = !is_server && verb != "times out";
             let is_shown = is_unanswered && !(is_hang_up && self.options.client_kind.is_system());

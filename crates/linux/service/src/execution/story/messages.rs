@@ -247,6 +247,7 @@ impl State {
         let mut labels = Labels::default();
         let mut exchanges = Vec::new();
         let mut opaque_texts = BTreeMap::new();
+        let mut cut_short = Vec::new();
 
         for (&stream, requests) in captured.iter() {
             // Connection `n` has the streams `2n` and `2n + 1`. Both are decoded together, so visit
@@ -290,6 +291,10 @@ impl State {
                 exchanges.push(summary);
             }
 
+            // A request that expects `100 Continue` gets its error before it is complete.
+            let last_send = streams.at(End::Sender { stream }).last();
+            cut_short.extend(last_send.copied().zip(answer.map(|answer| answer.status)));
+
             if is_http2 && cfg!(feature = "http2") {
                 labels.add_other_frames(&streams, connection);
             }
@@ -303,6 +308,14 @@ impl State {
         }
         for (index, text) in opaque_texts {
             self.set_text(index, text);
+        }
+        for (index, status) in cut_short {
+            let transfer = &mut self.trace.transfers[index];
+            let text = match transfer.is_traced {
+                true => &mut self.trace.events[transfer.index].text,
+                false => &mut transfer.text,
+            };
+            text.insert_str(0, &format!("(not delivered, and gets {status}) "));
         }
         Decoded { exchanges, names: labels.names }
     }

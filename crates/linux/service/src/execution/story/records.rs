@@ -8,6 +8,7 @@ use crate::execution::state::State;
 use crate::execution::state::machine::Code;
 use crate::execution::state::trace::{Carrier, RunEvent, Transfer};
 use crate::scenario::event::EventData;
+use crate::scenario::faults;
 use checkers::Verdict;
 use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record, control};
@@ -87,6 +88,7 @@ impl State {
             | Activity::Lookup(id)
             | Activity::FullBuffer(id) => {
                 origin = Some(Origin::Fault(id));
+                self.service.answered.extend(peer.filter(|_| activity == Activity::Answer(id)));
                 if let Some((one, other)) = node.zip(peer)
                     && self.options.client_kind.is_system()
                 {
@@ -95,7 +97,7 @@ impl State {
                 if let Some(peer) = record.peer {
                     let peer = self.peer_name(peer);
                     text = match activity {
-                        Activity::Answer(_) => format!("{text}, for {peer}"),
+                        Activity::Answer(_) => format!("{text}, for {peer}{}", self.repeats_of(id)),
                         _ => format!("connection with {peer} {text}"),
                     };
                 }
@@ -169,6 +171,16 @@ impl State {
         self.add(event, &(&text, payload));
         let hold = (activity == Activity::Hold).then_some(EventData::Story(Meaning::Preemption));
         syscall.map(EventData::Syscall).or(hold).into_iter().for_each(|data| self.trace.tag(data));
+    }
+
+    /// Announces the repeats of an error reply, in its first line.
+    fn repeats_of(&self, id: u32) -> String {
+        let is_first = self.service.started.get(&id).is_some_and(|fault| !fault.has_hit);
+        let fault = self.case.as_ref().and_then(|case| faults::find(case, id));
+        match fault.and_then(|(_, mut fault)| fault.repeats().copied()) {
+            Some(repeats @ 1..) if is_first => format!(", and up to {repeats} more with 503"),
+            _ => String::new(),
+        }
     }
 
     /// Records a fault on a packet, and adds it to the packet's description. `index` is `None` for

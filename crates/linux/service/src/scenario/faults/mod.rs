@@ -130,15 +130,8 @@ impl Effect {
     /// Returns effects of the same kind that are easier to understand.
     fn simpler(self) -> Vec<Self> {
         match self {
-            Self::Break {
-                phase,
-                nth,
-                breakage: breakage @ Breakage::Answer { status, repeats },
-            } => {
-                let fewer = [0, repeats / 2, repeats.saturating_sub(1)].map(|repeats| {
-                    Self::Break { phase, nth, breakage: Breakage::Answer { status, repeats } }
-                });
-                [Self::Break { phase, nth: 1, breakage }].into_iter().chain(fewer).collect()
+            Self::Break { phase, breakage: breakage @ Breakage::Answer { .. }, .. } => {
+                vec![Self::Break { phase, nth: 1, breakage }]
             }
             Self::Break { phase, nth, breakage } => {
                 let plain =
@@ -162,6 +155,14 @@ impl Effect {
 }
 
 impl ServiceFault {
+    /// Returns how often it repeats, if it is an error reply.
+    pub(crate) fn repeats(&mut self) -> Option<&mut u8> {
+        match &mut self.effect {
+            Effect::Break { breakage: Breakage::Answer { repeats, .. }, .. } => Some(repeats),
+            _ => None,
+        }
+    }
+
     /// Returns the variants for the shrinker to try, which need fewer calls or are plainer.
     pub(super) fn simpler(self) -> Vec<Self> {
         let earlier = self.since_call.into_iter().flat_map(|call| [0, call / 2]);

@@ -133,6 +133,32 @@ impl Shrinker<'_> {
                 });
             }
         }
+        self.minimize_repeats();
+    }
+
+    /// Finds the fewest repeats of each error reply, which show how many retries the bug needs.
+    pub(super) fn minimize_repeats(&mut self) {
+        for node in 0..self.best.nodes.len() {
+            for index in 0..self.best.nodes[node].faults.len() {
+                // Most bugs need none, so the bisection begins there.
+                let mut fewest_possible = 0;
+                loop {
+                    let mut nodes = self.best.nodes.clone();
+                    let repeats = nodes[node].faults[index].repeats();
+                    let Some(repeats) = repeats.filter(|repeats| **repeats > fewest_possible)
+                    else {
+                        break;
+                    };
+
+                    let tried =
+                        if fewest_possible == 0 { 0 } else { fewest_possible.midpoint(*repeats) };
+                    *repeats = tried;
+                    if !self.offer_nodes(nodes) {
+                        fewest_possible = tried + 1;
+                    }
+                }
+            }
+        }
     }
 
     fn drop_evictions(&mut self) {

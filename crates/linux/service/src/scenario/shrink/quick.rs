@@ -97,6 +97,7 @@ impl Shrinker<'_> {
                 self.drop_unswept_calls();
             }
             self.minimize_losses();
+            self.minimize_repeats();
             // A fault loses its anchor with its call.
             if self.drop_each() && sweep::step_of(&self.best).is_none() {
                 self.anchor();

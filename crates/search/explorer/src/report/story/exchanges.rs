@@ -106,7 +106,7 @@ impl Placed<'_> {
         let Exchange { read_at, replied_at, received_at, reply, forged_status, .. } = self.exchange;
         match (forged_status, reply) {
             (Some(status), Some(reply)) => return format!("→ {reply} ✗ replaced by {status}"),
-            (Some(status), None) => return format!("→ {status} ✗ never read"),
+            (Some(status), None) => return format!("✗ not delivered, and gets {status}"),
             (None, _) => {}
         }
 
