@@ -14,6 +14,11 @@ async fn an_atomic_insert_charges_once(trial: Trial) -> Verdict {
     charged_once(trial, Dedup::Atomic).await
 }
 
+#[tribunal::test(faults = "error_reply,retry,crash")]
+async fn an_error_reply_charges_once(trial: Trial) -> Verdict {
+    charged_once(trial, Dedup::Atomic).await
+}
+
 #[tribunal::test(faults = "duplicate_request,retry", expected = "violated")]
 async fn check_then_act_charges_twice(trial: Trial) -> Verdict {
     charged_once(trial, Dedup::CheckThenAct).await

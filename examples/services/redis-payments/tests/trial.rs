@@ -9,7 +9,10 @@ use tribunal::{Failure, Request, Trial};
 #[serde(crate = "tribunal::serde")]
 struct Pay(u32);
 
-#[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut,duplicate_request,retry")]
+#[tribunal::test(
+    seeds = 100,
+    faults = "crash,power_loss,pause,cut,duplicate_request,retry,error_reply"
+)]
 async fn each_payment_is_taken_once(trial: Trial) -> Verdict {
     payments(trial, "none").await
 }
