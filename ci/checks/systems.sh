@@ -281,7 +281,7 @@ check_clusters() {
   PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh
 }
 
-# Tests the files of examples/s3, and repeats the bug that has no fixed release on the host.
+# Tests the files of examples/s3, and repeats the bugs that have no fixed release on the host.
 check_s3() {
   local recipes=(minio delta icechunk lance slatedb django-storages-1.{11.1,12.3})
   recipes+=(netlify-blobs-{10.7.12,11.1.15})
@@ -300,6 +300,7 @@ check_s3() {
   grep -q "was overwritten" "$work/output" || fail "$(<"$work/output")"
   sed s/storages-1.11.1/storages-1.12.3/ django-storages.toml >fixed.toml
   cluster_is holds fixed.toml 100
+  step ../recipes/target/django-storages-1.12.3/bin/python botocore_loop.py
 
   cluster_is violated netlify-blobs.toml 40
   fails_with "delivery / lost"
