@@ -20,8 +20,13 @@ jobs:
       contents: read # for the checkout
 
   build:
-    name: build
-    runs-on: ubuntu-24.04
+    name: build for ${{ matrix.processor }}
+    strategy:
+      matrix:
+        include:
+          - { processor: x86_64, runner: ubuntu-24.04 }
+          - { processor: aarch64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     permissions:
       contents: read # for the checkout
@@ -61,6 +66,7 @@ jobs:
           # git refuses to read or clone a repository that another user owns.
           docker exec build cp -R /checkout/. .
       - name: Compare the public API with the last release
+        if: matrix.processor == 'x86_64'
         run: docker exec build ci/check --install --strict semver
       - name: Install from git and from a registry
         run: docker exec build ci/check --strict installs
@@ -70,7 +76,7 @@ jobs:
           docker cp build:/build/dist dist
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
-          name: dist
+          name: ${{ matrix.processor }}
           path: dist
 
   # If this job stops halfway, run it again. It skips the crates that are already published.
@@ -88,8 +94,8 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          name: dist
-          path: dist
+          pattern: "{x86_64,aarch64}"
+          path: dist # with a directory for each
       - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
@@ -107,12 +113,14 @@ jobs:
             sleep 10m
           done
           exit 1
-      - name: Publish the wheel and the archive
+      - name: Publish the wheels and the archives
         env:
           GH_TOKEN: ${{ github.token }}
-          ARCHIVE: tribunal-x86_64-linux.tar.gz
         run: |
-          chmod +x dist/bin/* # artifacts lose their modes
-          tar -czf "$ARCHIVE" LICENSE-* -C dist/bin .
-          sha256sum "$ARCHIVE" >"$ARCHIVE.sha256"
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." "$ARCHIVE" "$ARCHIVE.sha256" dist/*.whl
+          for processor in x86_64 aarch64; do
+            archive=tribunal-$processor-linux.tar.gz
+            chmod +x "dist/$processor"/bin/* # artifacts lose their modes
+            tar -czf "$archive" LICENSE-* -C "dist/$processor/bin" .
+            sha256sum "$archive" >"$archive.sha256"
+          done
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." tribunal-*-linux.tar.gz* dist/*/*.whl

@@ -1,5 +1,5 @@
-# Services and stores on an emulated arm64 machine, with a real Linux kernel. The emulator does not
-# show weak memory ordering.
+# Services, stores and programs on an emulated arm64 machine, with a real Linux kernel. The emulator
+# does not show weak memory ordering.
 
 # Runs apt-get or apt-cache on Debian's packages for arm64, without changing the host's lists.
 arm_apt() {
@@ -14,22 +14,48 @@ fetch_guest() (
   arm_apt apt-get update --quiet=2
   image=$(arm_apt apt-cache pkgnames "linux-image-$1." | grep 'cloud-arm64$' | sort -V | tail -1) ||
     skip "needs Debian 12's package of Linux $1"
-  arm_apt apt-get download --quiet=2 "$image" busybox-static libc6 libgcc-s1
+  arm_apt apt-get download --quiet=2 "$image"
   dpkg-deb --fsys-tarfile linux-image*.deb | tar -xO --wildcards './boot/vmlinuz-*' >vmlinuz
-  for package in busybox*.deb lib*.deb; do dpkg-deb --extract "$package" guest; done
+
+  # NATS is the program in Go.
+  mkdir -p lists/archives/partial
+  arm_apt apt-get install --quiet=2 --download-only --no-install-recommends \
+    bash busybox-static dash libgcc-s1 nats-server python3 redis-server sed
+  for package in lists/archives/*.deb; do dpkg-deb --extract "$package" guest; done
+  rm -r guest/usr/share
+  # Python would otherwise compile its library at each start. Its bytecode suits every processor.
+  /usr/bin/python3 -m compileall -q -s guest -p / guest/usr/lib/python3*/
 )
+
+# Writes the guest's directory /systems, with what it needs from x86-64: a saved case, and an image.
+write_systems() {
+  local systems=$work/guest/systems tribunal=$1
+  mkdir -p "$systems"
+  cp examples/recipes/{redis.toml,nats.toml,ask.sh} tests/conformance/arm64/{programs.sh,image.toml} \
+    "$systems"
+  tests/saved-systems/image.sh "$systems/busybox.tar" "$work/guest/bin/busybox" arm64
+  tests/saved-systems/image.sh "$systems/amd64.tar"
+
+  "$tribunal" init --programs "$systems/from-x86-64"
+  finds "$tribunal" test "$systems/from-x86-64" --repros "$systems/from-x86-64/tests/repros"
+}
 
 # Usage: ci/check arm64 [VERSION_OF_LINUX], by default 6.12. The guest runs tests/conformance/arm64/init.sh.
 check_arm64() {
   local triple=aarch64-unknown-linux-gnu name path
-  provision apt-get install qemu-system-arm gcc-aarch64-linux-gnu libc6-dev-arm64-cross cpio jq
+  provision apt-get install qemu-system-arm gcc-aarch64-linux-gnu libc6-dev-arm64-cross cpio jq \
+    busybox-static python3
   provision rustup target add $triple
-  need apt-get qemu-system-aarch64 aarch64-linux-gnu-gcc cpio jq \
+  need apt-get qemu-system-aarch64 aarch64-linux-gnu-gcc cpio jq busybox /usr/bin/python3 \
     "$(rustc --print sysroot)/lib/rustlib/$triple"
   fetch_guest "${1:-6.12}"
+  cargo build --bin tribunal --locked
+  write_systems "$target/debug/tribunal"
 
-  CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc cargo test --locked --no-run \
-    --target $triple --package kernel --package tribunal --no-default-features \
+  export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
+  cargo build --bin tribunal --locked --target $triple
+  install "$target/$triple/debug/tribunal" "$work/guest/usr/bin"
+  cargo test --locked --no-run --target $triple --package kernel --package tribunal --no-default-features \
     --features service-tests,stores,workspace-tests/selected \
     --test={simulation,conformance,service,store_template} \
     --message-format json-render-diagnostics |

@@ -124,14 +124,23 @@ check_linux() {
   cargo test --workspace --test linux -- --skip ::real
 }
 
-# Runs the tests of services and stores with the trap that arm64 uses. Programs need dispatch, and
-# so does stepping.
+# Runs the tests of services, stores and programs with the trap that arm64 uses. Only the stepping of
+# closures needs dispatch.
 check_seccomp() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
-  local programs=(processes:: container:: containers:: ::observed:: after_a_program with_loopback
-    wait_for_output a_program_that_keeps_exiting instructions::)
-  python3 ci/tools/without.py dispatch cargo test --workspace --no-fail-fast \
-    --test={simulation,conformance,service,store,store_template,readme} -- "${programs[@]/#/--skip=}"
+  local filtered=(python3 ci/tools/without.py dispatch)
+  "${filtered[@]}" cargo test --workspace --no-fail-fast \
+    --test={simulation,conformance,service,store,store_template,readme} -- --skip=instructions::
+
+  # The template of programs has its bug, and a case is the same run under either trap.
+  cargo build --bin tribunal
+  local tribunal=$target/debug/tribunal
+  "$tribunal" init --programs "$work/own"
+  finds "${filtered[@]}" "$tribunal" test "$work/own" --repros "$work/repros"
+  "$tribunal" replay "$work"/repros/*/*.toml >"$work/report" || true
+  if ! grep -q reproduces "$work/report" || grep -q 'a different run' "$work/report"; then
+    fail "the traps give different runs: $(<"$work/report")"
+  fi
 
   # Without any trap, a test has no verdict unless it opts in.
   local untrapped=(python3 ci/tools/without.py 'dispatch,seccomp' cargo test --workspace) name

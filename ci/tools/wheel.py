@@ -12,6 +12,16 @@ import zipfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+# The processors by their `e_machine`, the field at this place in an executable.
+PROCESSORS = {62: "x86_64", 183: "aarch64"}
+MACHINE = slice(18, 20)
+
+
+def processor_of(binaries: dict[str, bytes]) -> str:
+    machines = {int.from_bytes(data[MACHINE], "little") for data in binaries.values()}
+    if len(machines) != 1 or not machines <= PROCESSORS.keys():
+        sys.exit("expected binaries for one processor: x86-64 or arm64")
+    return PROCESSORS[machines.pop()]
 
 
 def record_line(path: str, data: bytes) -> str:
@@ -26,7 +36,8 @@ def build(binaries: dict[str, bytes], directory: Path) -> Path:
     # pip refuses the wheel where glibc is older than the newest symbol that a binary needs.
     glibc = max(map(int, re.findall(rb"\0GLIBC_2\.(\d+)", b"".join(binaries.values()))))
     # On PyPI, `tribunal` is another project.
-    name, tag = f"tribunal_dst-{package['version']}", f"py3-none-manylinux_2_{glibc}_x86_64"
+    name = f"tribunal_dst-{package['version']}"
+    tag = f"py3-none-manylinux_2_{glibc}_{processor_of(binaries)}"
     info = f"{name}.dist-info"
     metadata = (
         f"Metadata-Version: 2.4\nName: tribunal-dst\nVersion: {package['version']}\n"

@@ -9,7 +9,8 @@ fn main() {
         std::env::var(format!("CARGO_{name}")).is_ok_and(|actual| actual == value)
     };
     let is_linux = is("CFG_TARGET_OS", "linux") && is("CFG_TARGET_ENV", "gnu");
-    let runs_programs = is_linux && is("CFG_TARGET_ARCH", "x86_64") && !is("CFG_MADSIM", "");
+    let has_loader = is("CFG_TARGET_ARCH", "x86_64") || is("CFG_TARGET_ARCH", "aarch64");
+    let runs_programs = is_linux && has_loader && !is("CFG_MADSIM", "");
     println!("cargo::rustc-check-cfg=cfg(systems)");
     if runs_programs && is("FEATURE_BUILT_IN", "1") {
         println!("cargo::rustc-cfg=systems");

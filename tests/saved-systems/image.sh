@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Writes the image of these systems, with the host's BusyBox. Usage: image.sh ARCHIVE
+# Writes the image of these systems, by default with the host's BusyBox for amd64.
+# Usage: image.sh ARCHIVE [BUSYBOX ARCHITECTURE]
 set -euo pipefail
-archive=$(realpath "$1") busybox=$(command -v busybox) work=$(mktemp -d)
+archive=$(realpath "$1") busybox=${2:-$(command -v busybox)} architecture=${3:-amd64} work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
@@ -16,7 +17,7 @@ tar -cf layer.tar --sort name --mtime @0 --owner 0 --group 0 --numeric-owner -C 
 
 digest() { sha256sum "$1" | cut -d ' ' -f 1; }
 cat >config <<END
-{"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/bin"], "Entrypoint": ["sh"]},
+{"architecture": "$architecture", "os": "linux", "config": {"Env": ["PATH=/bin"], "Entrypoint": ["sh"]},
  "rootfs": {"type": "layers", "diff_ids": ["sha256:$(digest layer.tar)"]}}
 END
 config=$(digest config).json

@@ -5,7 +5,7 @@
 mod blocks;
 #[path = "documents/commands.rs"]
 mod commands;
-#[cfg(systems)]
+#[cfg(all(systems, target_arch = "x86_64"))]
 #[path = "documents/examples.rs"]
 mod examples;
 #[path = "documents/names.rs"]

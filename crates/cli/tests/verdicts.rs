@@ -24,7 +24,7 @@ fn main() {
         trials.extend(trials_of(&format!("clusters-{}", stem(&file)), &file));
     }
     trials.push(ignored(Trial::test("sockets-on-linux", sockets_on_linux), "depends on the host"));
-    if cfg!(not(systems)) {
+    if cfg!(not(all(systems, target_arch = "x86_64"))) {
         trials = trials.into_iter().map(|trial| ignored(trial, "needs x86-64 Linux")).collect();
     }
     trials.sort_by(|a, b| a.name().cmp(b.name()));

@@ -5,6 +5,7 @@ use std::env::var_os;
 use std::path::PathBuf;
 use std::process::Command;
 
+const TARGETS: [&str; 2] = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
 const FLAGS: &str = "--edition=2024 --crate-name=loader --cap-lints=allow -Copt-level=2 \
     -Cpanic=abort -Ccodegen-units=1 -Cstrip=symbols -Crelocation-model=static -Ccode-model=large \
     -Clink-arg=-nostartfiles -Clink-arg=-static -Clink-arg=-Wl,-T,loader/layout.ld";
@@ -17,7 +18,7 @@ fn main() {
     let output = PathBuf::from(var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("loader");
     // An empty loader makes programs unsupported, and leaves the rest of the crate working.
     std::fs::write(&output, []).expect("OUT_DIR is writable");
-    let Some(target) = var_os("TARGET").filter(|target| target == "x86_64-unknown-linux-gnu")
+    let Some(target) = var_os("TARGET").filter(|target| TARGETS.iter().any(|own| target == own))
     else {
         return;
     };

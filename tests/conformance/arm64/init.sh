@@ -10,6 +10,8 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mkdir /dev/shm
 mount -t tmpfs tmpfs /dev/shm
+ln -s /proc/self/fd /dev/fd
+for stream in 0:stdin 1:stdout 2:stderr; do ln -s "fd/${stream%:*}" "/dev/${stream#*:}"; done
 ip link set lo up
 echo '127.0.0.1 localhost' >/etc/hosts
 uname -srm
@@ -36,4 +38,6 @@ for test in service:an_early_answer service:a_missing_sync_is_found \
   done
   cmp /tmp/first /tmp/second && echo "$test repeats its $(cat /tmp/first)" || status=1
 done
+
+sh /systems/programs.sh || status=1
 [ $status = 0 ] && echo 'all tests have passed'

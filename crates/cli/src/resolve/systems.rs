@@ -12,7 +12,7 @@ pub(crate) fn open(file: &Path) -> Result<TestProgram, Failure> {
     let shown = file.display();
     if cfg!(not(systems)) {
         return Err(Failure::usage(format!(
-            "{shown}: this needs the installed `tribunal`, on x86-64 Linux with glibc"
+            "{shown}: this needs the installed `tribunal`, on Linux with glibc"
         )));
     }
     let absolute = std::fs::metadata(file).and_then(|_| std::path::absolute(file));

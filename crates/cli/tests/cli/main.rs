@@ -16,7 +16,7 @@ mod power;
 mod results;
 mod strategies;
 mod view;
-#[cfg(systems)]
+#[cfg(all(systems, target_arch = "x86_64"))]
 mod ways;
 
 use common::{Ran, command, files, json, ran, run, scratch_dir, shown, tribunal};

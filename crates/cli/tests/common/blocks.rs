@@ -6,7 +6,7 @@ pub fn blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Returns the first block of a guide that starts with `start`, apart from indentation.
-#[cfg(systems)]
+#[cfg(all(systems, target_arch = "x86_64"))]
 pub fn guide_block(page: &str, start: &str) -> String {
     let path = format!("{}/../../docs/guides/{page}", env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(path).expect("a guide");

@@ -1,7 +1,7 @@
 //! `tribunal test`, in directories outside the checkout and with an empty `PATH`. The programs need
 //! `/usr/bin/python3`.
 
-#![cfg(systems)]
+#![cfg(all(systems, target_arch = "x86_64"))]
 
 #[path = "../common/blocks.rs"]
 mod blocks;

@@ -26,5 +26,6 @@ pub use cache::{Cache, Image, Listing};
 pub use config::{Config, HealthTimes};
 pub use disks::Disks;
 pub use error::Error;
+pub use manifest::PLATFORM;
 pub use source::Source;
 pub use tree::{Kind, Node, Tree};

@@ -1,4 +1,4 @@
-//! Finds the linux/amd64 image among an archive's indexes and manifests.
+//! Finds the image for this processor among an archive's indexes and manifests.
 
 use crate::archive::{Archive, Location};
 use crate::config::{Config, Document};
@@ -8,7 +8,9 @@ use crate::limits;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) const PLATFORM: &str = "linux/amd64";
+/// The one platform whose images can run.
+pub const PLATFORM: &str =
+    if cfg!(target_arch = "aarch64") { "linux/arm64" } else { "linux/amd64" };
 
 /// An image whose layers have not been read yet.
 pub(crate) struct Contents {
@@ -52,7 +54,7 @@ impl Descriptor {
         Some(self.annotations.as_ref()?.get("org.opencontainers.image.ref.name")?)
     }
 
-    /// Returns the level of x86-64 that the image needs, such as `v3`.
+    /// Returns the level of the processor that the image needs, such as `v3`.
     fn variant(&self) -> &str {
         self.platform.as_ref().and_then(|platform| platform.variant.as_deref()).unwrap_or("v1")
     }

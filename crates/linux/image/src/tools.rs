@@ -143,7 +143,8 @@ impl Tools<'_> {
             Some((_, digest)) => format!("docker://{}@{digest}", repository(name)?),
             None => format!("docker://{name}"),
         };
-        let arguments = ["--override-os", "linux", "--override-arch", "amd64", "copy", &from];
+        let processor = PLATFORM.trim_start_matches("linux/");
+        let arguments = ["--override-os", "linux", "--override-arch", processor, "copy", &from];
         let mut copy = self.command("skopeo", &arguments);
         copy.arg([OsStr::new("dir:"), directory.as_os_str()].join(OsStr::new("")));
         follow(copy, "", self.progress).map_err(|error| self.failed("skopeo", "copy", &error))

@@ -12,68 +12,26 @@
 #![no_main]
 #![no_builtins]
 
+#[cfg_attr(target_arch = "aarch64", path = "aarch64.rs")]
+#[cfg_attr(target_arch = "x86_64", path = "x86_64.rs")]
+mod cpu;
+mod filter;
 mod protocol;
 mod vdso;
 
-use core::arch::{asm, global_asm};
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use protocol::{CALL, CLONE, EXIT, FORK, HOST, MAP, PROGRAM, RESUME, REVIVE};
-use protocol::{CONTEXT_WORDS, INTERRUPT, Opcode, SHARED, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
+use cpu::{Context, nr};
+use protocol::{CALL, CLONE, EXIT, FORK, HOST, MAP, PROGRAM, RESUME, REVIVE, TELL_THREAD_POINTER};
+use protocol::{CONTEXT_WORDS, INTERRUPT, SHARED, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
 
 /// The address of the stacks on which traps are handled. Each slot has one.
 const STACKS: usize = VDSO + 0x2000_0000;
 
 const READ_WRITE: usize = 3;
 const SHARED_FIXED: usize = 0x11;
+const AT_FDCWD: isize = -100;
 
-/// System call numbers.
-mod nr {
-    pub const READ: usize = 0;
-    pub const OPEN: usize = 2;
-    pub const CLOSE: usize = 3;
-    pub const MMAP: usize = 9;
-    pub const SIGACTION: usize = 13;
-    pub const SIGPROCMASK: usize = 14;
-    pub const DUP2: usize = 33;
-    pub const GETPID: usize = 39;
-    pub const CLONE: usize = 56;
-    pub const FCNTL: usize = 72;
-    pub const SETPGID: usize = 109;
-    pub const SIGALTSTACK: usize = 131;
-    pub const PRCTL: usize = 157;
-    pub const FUTEX: usize = 202;
-    pub const EXIT_GROUP: usize = 231;
-    pub const CLOSE_RANGE: usize = 436;
-}
-
-/// The start of `ucontext_t`.
-#[repr(C)]
-struct Context {
-    flags_and_link: [usize; 2],
-    signal_stack: [usize; 3],
-    words: [u64; CONTEXT_WORDS],
-}
-
-// Only the `syscall` instructions between `gate_start` and `gate_end` reach the real kernel.
-global_asm!(
-    ".globl _start, gate_start, gate_end, real_call, real_clone, real_exit, return_from_trap",
-    "_start: call {start}",
-    "gate_start:",
-    "real_call: mov rax, [rdi]; mov rsi, [rdi + 16]; mov rdx, [rdi + 24]; mov r10, [rdi + 32]",
-    "  mov r8, [rdi + 40]; mov r9, [rdi + 48]; mov rdi, [rdi + 8]; syscall; ret",
-    // The child's stack starts with a copy of its parent's signal frame.
-    "real_clone: mov r8, rdx; mov eax, 56; syscall; test rax, rax; jz 2f; ret",
-    "2: mov rdi, rsp; call {cloned}",
-    "return_from_trap: mov eax, 15; syscall",
-    // Another thread may get this one's stack as soon as the turn is passed.
-    "real_exit: mov dword ptr [rdi], {host}; mov esi, 1; mov edx, 1; mov eax, 202; syscall",
-    "  xor edi, edi; mov eax, 60; syscall; ud2",
-    "gate_end:",
-    start = sym start,
-    cloned = sym cloned,
-    host = const HOST,
-);
-
+// `cpu` defines these. Only the calls between `gate_start` and `gate_end` reach the real kernel.
 unsafe extern "C" {
     fn gate_start();
     fn gate_end();
@@ -87,9 +45,10 @@ unsafe extern "C" {
 macro_rules! call {
     ($($word:expr),*) => { call!(@pad $($word as usize,)* 0, 0, 0, 0, 0, 0,) };
     (@pad $n:expr, $a:expr, $b:expr, $c:expr, $d:expr, $e:expr, $f:expr, $($rest:expr,)*) => {
-        real_call(&[$n, $a, $b, $c, $d, $e, $f])
+        $crate::real_call(&[$n, $a, $b, $c, $d, $e, $f])
     };
 }
+use call;
 
 /// Exits with the error number if a call has failed.
 fn check(result: isize) {
@@ -110,6 +69,7 @@ extern "C" fn start() -> ! {
     const SIG_SETMASK: usize = 2;
     const PR_SET_NAME: usize = 15;
     const PR_SET_TSC: usize = 26;
+    const PR_TSC_SIGSEGV: usize = 2;
     const PR_SET_THP_DISABLE: usize = 41;
     /// The signals that the loader handles: `SIGILL`, `SIGTRAP`, `SIGBUS`, `SIGFPE`, `SIGSEGV`,
     /// `SIGSYS` and `INTERRUPT`.
@@ -131,12 +91,18 @@ extern "C" fn start() -> ! {
             check(call!(nr::SIGACTION, signal, action.as_ptr(), 0, 8));
         }
         check(call!(nr::SIGPROCMASK, SIG_SETMASK, [0_u64].as_ptr(), 0, 8));
-        // With this, `rdtsc` faults.
-        check(call!(nr::PRCTL, PR_SET_TSC, 2));
+        // With this, a read of the CPU's counter faults. A report names a host that lacks it.
+        call!(nr::PRCTL, PR_SET_TSC, PR_TSC_SIGSEGV);
+    }
+
+    if shared().uses_filter.load(Relaxed) != 0 {
+        filter::install();
     }
     trap_this_thread(0);
+
     // SAFETY: the call traps, and the simulation resumes the thread at the program's entry point.
-    unsafe { asm!("syscall", "ud2", in("rax") nr::GETPID, options(noreturn)) }
+    unsafe { cpu::trap(nr::GETPID, 0, 0) };
+    abort()
 }
 
 /// Makes the real kernel kill this process group, including all forks, when the simulation's end of
@@ -159,8 +125,8 @@ fn die_with_host() {
     }
 }
 
-/// Enables Syscall User Dispatch for this thread, and makes its slot's stack the signal stack.
-/// Every new thread and fork must call this again.
+/// Traps this thread's calls, and makes its slot's stack the signal stack. Every new thread and
+/// fork must call this again.
 fn trap_this_thread(slot: usize) {
     let stack = [STACKS + slot * STACK_SIZE, 0, STACK_SIZE];
     // SAFETY: the stack is mapped, and belongs to this thread's slot.
@@ -168,8 +134,13 @@ fn trap_this_thread(slot: usize) {
     enable_dispatch();
 }
 
+/// Enables Syscall User Dispatch. Unlike a filter, that is not inherited.
 fn enable_dispatch() {
     const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
+    if shared().uses_filter.load(Relaxed) != 0 {
+        return;
+    }
+
     let (start, end) = (gate_start as *const () as usize, gate_end as *const () as usize);
     // SAFETY: the call takes no pointer that is ever followed.
     check(unsafe { call!(nr::PRCTL, PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start) });
@@ -184,15 +155,15 @@ fn fork() -> isize {
     // SAFETY: the paths are only read. The child has its own copy of this stack. It replaces the
     // shared memory by a file of the same size, and every bit pattern is valid for those atomics.
     unsafe {
-        let memory = call!(nr::OPEN, memory.as_ptr(), O_RDWR_NONBLOCK);
-        let lifeline = call!(nr::OPEN, lifeline.as_ptr(), O_RDONLY_NONBLOCK);
+        let memory = call!(nr::OPENAT, AT_FDCWD, memory.as_ptr(), O_RDWR_NONBLOCK);
+        let lifeline = call!(nr::OPENAT, AT_FDCWD, lifeline.as_ptr(), O_RDONLY_NONBLOCK);
         let result = match memory.min(lifeline) {
             error @ ..0 => error,
             _ => call!(nr::CLONE, CLONE_PARENT),
         };
         if result == 0 {
             check(call!(nr::MMAP, SHARED, size_of::<Shared>(), READ_WRITE, SHARED_FIXED, memory));
-            check(call!(nr::DUP2, lifeline, 0));
+            check(call!(nr::DUP3, lifeline, 0));
             check(call!(nr::SETPGID, 0, 0));
             die_with_host();
             enable_dispatch();
@@ -212,39 +183,20 @@ fn slot_of(context: *const Context) -> usize {
 /// # Safety
 /// Only the real kernel may call it.
 unsafe extern "C" fn on_trap(signal: i32, info: &[u64; 4], context: *mut Context) {
-    const SIGTRAP: i32 = 5;
-    const TRAP_TRACE: i32 = 2;
-    const RIP: usize = 16;
     // SAFETY: the real kernel passes this thread's signal frame.
-    let next = unsafe { (*context).words[RIP] } as usize;
-    if signal == SIGTRAP && info[1] as i32 == TRAP_TRACE && counts_step(next) {
+    let frame = unsafe { &*context };
+    if frame.is_silent_step(signal, info[1] as i32) {
         return;
     }
 
     let slot = &shared().slots[slot_of(context)];
     slot.words.iter().zip(info).for_each(|(to, word)| to.store(*word, Relaxed));
-    // SAFETY: the real kernel passes this thread's signal frame.
-    unsafe {
-        slot.context.iter().zip(&(*context).words).for_each(|(to, word)| to.store(*word, Relaxed));
-        pass(slot);
-        serve(slot, context);
-    }
-}
+    slot.context.iter().zip(&frame.registers).for_each(|(to, word)| to.store(*word, Relaxed));
+    slot.context[CONTEXT_WORDS - 1].store(frame.vectors(), Relaxed);
+    pass(slot);
 
-/// Counts a single step against [`Shared::steps_left`], and returns whether the thread goes on to
-/// the instruction at `next`. Reporting each step would add two switches of process.
-fn counts_step(next: usize) -> bool {
-    const NULL_PAGE: usize = 4096;
-    let Some(left) = shared().steps_left.load(Relaxed).checked_sub(1) else { return false };
-    if (VDSO..SHARED).contains(&next) {
-        return true;
-    }
-
-    shared().steps_left.store(left, Relaxed);
-    // SAFETY: the processor is about to fetch the same bytes. If it cannot, then the program has
-    // jumped astray, and this read raises the signal that the fetch would.
-    let byte_at = |offset: usize| unsafe { ((next + offset) as *const u8).read_volatile() };
-    left > 0 && (next < NULL_PAGE || Opcode::of(byte_at) == Opcode::Plain)
+    // SAFETY: as above, and the slot is the one of that frame's stack.
+    unsafe { serve(slot, context) };
 }
 
 /// Starts a new thread or fork.
@@ -270,8 +222,6 @@ fn pass(slot: &Slot) {
 /// `context` must be this thread's signal frame, and `slot` its slot.
 unsafe fn serve(slot: &Slot, context: *mut Context) {
     const FUTEX_WAIT: usize = 0;
-    /// The general registers, the instruction pointer and the flags.
-    const WRITABLE_WORDS: usize = 18;
     slot.frame.store(context as u64, Relaxed);
     loop {
         while slot.turn.load(Acquire) != PROGRAM {
@@ -286,13 +236,13 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
         let result = unsafe {
             match slot.order.load(Relaxed) {
                 RESUME => {
-                    let registers = (*context).words.iter_mut().take(WRITABLE_WORDS);
+                    let registers = (*context).registers.iter_mut().take(cpu::WRITABLE_REGISTERS);
                     registers.zip(&slot.context).for_each(|(to, word)| *to = word.load(Relaxed));
                     return;
                 }
                 CALL => real_call(&words),
                 MAP => {
-                    let file = call!(nr::OPEN, shared().paths[0].as_ptr(), words[5]);
+                    let file = call!(nr::OPENAT, AT_FDCWD, shared().paths[0].as_ptr(), words[5]);
                     check(file);
                     words[5] = file as usize;
                     let address = real_call(&words);
@@ -310,6 +260,7 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
                     let frame = shared().slots[words[1] % SLOTS].frame.load(Relaxed);
                     real_clone(words[0], frame as *mut Context, words[2])
                 }
+                TELL_THREAD_POINTER => cpu::thread_pointer(),
                 _ => -1,
             }
         };
@@ -323,24 +274,27 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
 /// # Safety
 /// `context` must be this thread's signal frame, and `slot` must be unused.
 unsafe fn copy_frame(context: *mut Context, slot: usize) -> *mut Context {
-    const VECTOR_REGISTERS: usize = CONTEXT_WORDS - 1;
     let shift = slot.wrapping_sub(slot_of(context)).wrapping_mul(STACK_SIZE);
     let len = STACK_SIZE - context as usize % STACK_SIZE;
     let copy = (context as usize).wrapping_add(shift) as *mut Context;
     // SAFETY: the frame extends to the top of its stack, and the copy is at the same offset in a
     // stack that nothing uses.
     let frame = unsafe {
-        asm!("rep movsb", inout("rdi") copy => _, inout("rsi") context => _, inout("rcx") len => _);
+        cpu::copy(context.cast(), copy.cast(), len);
         &mut *copy
     };
     frame.signal_stack[0] = frame.signal_stack[0].wrapping_add(shift);
-    frame.words[VECTOR_REGISTERS] = frame.words[VECTOR_REGISTERS].wrapping_add(shift as u64);
-    shared().slots[slot].context[VECTOR_REGISTERS].store(frame.words[VECTOR_REGISTERS], Relaxed);
+    frame.relocate(shift);
+    shared().slots[slot].context[CONTEXT_WORDS - 1].store(frame.vectors(), Relaxed);
     copy
 }
 
 #[panic_handler]
 fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
+    abort()
+}
+
+fn abort() -> ! {
     loop {
         check(-1);
     }

@@ -8,15 +8,17 @@ use core::sync::atomic::{AtomicU8, AtomicU32, AtomicU64};
 
 /// The address of the vDSO. The rest of the loader follows it.
 pub const VDSO: usize = 0x6e00_0000_0000;
+/// The address of the code to which signal handlers return on arm64, unless they bring their own.
+pub const SIGNAL_RETURN: usize = VDSO + 0x400;
 /// The address of the shared memory.
 pub const SHARED: usize = VDSO + 0x1000_0000;
 /// The number of threads that a process and its forks can have at once.
 pub const SLOTS: usize = 2048;
 /// The size of the stack on which a thread handles its traps.
 pub const STACK_SIZE: usize = 32 << 10;
-/// The number of words in a thread's saved context: those of `gregset_t`, followed by one for the
-/// address of the vector registers.
-pub const CONTEXT_WORDS: usize = 24;
+/// The number of words in a thread's saved context: its registers in the order of a signal frame,
+/// followed by the address of its vector registers.
+pub const CONTEXT_WORDS: usize = if cfg!(target_arch = "aarch64") { 35 } else { 24 };
 /// The real signal that makes a running thread trap: `SIGURG`.
 pub const INTERRUPT: usize = 23;
 
@@ -43,6 +45,8 @@ pub const EXIT: u32 = 4;
 pub const FORK: u32 = 5;
 /// Orders such a child to start the thread of another slot again. `words` is as for [`CLONE`].
 pub const REVIVE: u32 = 6;
+/// Orders the thread to leave its thread pointer in the first word.
+pub const TELL_THREAD_POINTER: u32 = 7;
 
 /// The layout of the shared memory. A forked child uses the same memory as its parent.
 #[repr(C)]
@@ -58,8 +62,10 @@ pub struct Shared {
     /// The core on which the running thread appears to run.
     pub core: AtomicU32,
     /// How many more instructions a thread with the trap flag may run before it reports a step. It
-    /// also reports before each [`Opcode`] that is not plain. The loader's own code does not count.
+    /// also reports before each `Opcode` that is not plain. The loader's own code does not count.
     pub steps_left: AtomicU32,
+    /// Whether a seccomp filter traps the calls, and not Syscall User Dispatch.
+    pub uses_filter: AtomicU32,
     /// The NUL-terminated paths of the files for [`MAP`] and [`FORK`].
     pub paths: [[AtomicU8; 64]; 2],
     /// One slot per thread. The main thread uses slot 0.
@@ -79,40 +85,4 @@ pub struct Slot {
     pub frame: AtomicU64,
     /// The thread's registers at its last trap.
     pub context: [AtomicU64; CONTEXT_WORDS],
-}
-
-/// The kinds of instructions that matter while a thread is single-stepped.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Opcode {
-    /// It has the prefix `lock`, or exchanges a register with memory.
-    Atomic,
-    /// It ends the stepping. `pushf` would store the trap flag, which the program could restore at
-    /// any time. `pause` belongs to a loop that waits for a lock, and would use up many steps.
-    Barrier,
-    /// It is a string instruction with the prefix `rep`, which raises a step for each round.
-    Repeated,
-    /// Any other.
-    Plain,
-}
-
-impl Opcode {
-    /// Classifies an instruction, and asks for no byte beyond its end.
-    pub fn of(byte_at: impl Fn(usize) -> u8) -> Self {
-        const MAX_LENGTH: usize = 15;
-        let mut repeats = false;
-        for offset in 0..MAX_LENGTH {
-            match byte_at(offset) {
-                0xf0 => return Self::Atomic,
-                0x86 | 0x87 if byte_at(offset + 1) >> 6 != 3 => return Self::Atomic,
-                0x9c => return Self::Barrier,
-                0xf3 if byte_at(offset + 1) == 0x90 => return Self::Barrier,
-                0xf2 | 0xf3 => repeats = true,
-                0xa4..=0xa7 | 0xaa..=0xaf if repeats => return Self::Repeated,
-                // The other prefixes.
-                0x26 | 0x2e | 0x36 | 0x3e | 0x40..=0x4f | 0x64..=0x67 => {}
-                _ => break,
-            }
-        }
-        Self::Plain
-    }
 }

@@ -1,82 +1,74 @@
 //! The vDSO that programs get in place of Linux's. It reads the virtual clocks without a trap.
 
+use crate::cpu::{nr, trap};
 use crate::shared;
-use core::arch::{asm, global_asm};
 use core::sync::atomic::Ordering::Relaxed;
 
-const SECOND: u64 = 1_000_000_000;
+pub const SECOND: u64 = 1_000_000_000;
 const MONOTONIC: usize = 0;
-const WALL: usize = 1;
+pub const WALL: usize = 1;
 
-// The vDSO's ELF image, a shared object. glibc expects it to have one segment, and Go expects
-// symbol versions. It consists of the ELF header, the program headers, the dynamic section, and the
-// tables that the dynamic section points to.
-global_asm!(
-    r#".pushsection .vdso, "ax"
-    .macro symbol name, code
-      .long \name - .Lnames; .byte 0x12, 0; .short 1; .quad \code - .Lelf, 5
-    .endm
-    .Lelf: .byte 0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0; .quad 0
-      .short 3, 62; .long 1; .quad 0, .Lsegments - .Lelf, 0; .long 0; .short 64, 56, 2, 64, 0, 0
-    .Lsegments: .long 1, 5; .quad 0, 0, 0, .Lend - .Lelf, .Lend - .Lelf, 4096
-      .long 2, 4; .quad .Ldynamic - .Lelf, .Ldynamic - .Lelf, .Ldynamic - .Lelf, 160, 160, 8
-    .Ldynamic: .quad 4, .Lhash - .Lelf, 5, .Lnames - .Lelf, 6, .Lsymbols - .Lelf
-      .quad 10, .Lcode - .Lnames, 11, 24, 14, .Lsoname - .Lnames
-      .quad 0x6ffffff0, .Lsymbol_versions - .Lelf, 0x6ffffffc, .Lversions - .Lelf
-      .quad 0x6ffffffd, 2, 0, 0
-    .Lhash: .long 1, 5, 1, 0, 2, 3, 4, 0
-    .Lsymbols: .quad 0, 0, 0
-      symbol .Lname1, .Lcode; symbol .Lname2, .Lcode2; symbol .Lname3, .Lcode3
-      symbol .Lname4, .Lcode4
-    .Lversions: .short 1, 1, 1, 1; .long 0x0deebfa1, 20, 28, .Lsoname - .Lnames, 0
-      .short 1, 0, 2, 1; .long 0x03ae75f6, 20, 0, .Lversion - .Lnames, 0
-    .Lsymbol_versions: .short 0, 2, 2, 2, 2
-    .Lnames: .byte 0
-    .Lversion: .asciz "LINUX_2.6"
-    .Lsoname: .asciz "linux-vdso.so.1"
-    .Lname1: .asciz "__vdso_clock_gettime"
-    .Lname2: .asciz "__vdso_gettimeofday"
-    .Lname3: .asciz "__vdso_time"
-    .Lname4: .asciz "__vdso_getcpu"
-    .Lcode: jmp {clock_gettime}
-    .Lcode2: jmp {gettimeofday}
-    .Lcode3: jmp {time}
-    .Lcode4: jmp {getcpu}
-    .Lend: .popsection"#,
-    clock_gettime = sym clock_gettime,
-    gettimeofday = sym gettimeofday,
-    time = sym time,
-    getcpu = sym getcpu,
-);
-
-/// Makes a simulated system call.
+/// Defines the vDSO's ELF image, a shared object with four functions. `$code` has their labels,
+/// `.Lcode1` to `.Lcode4`.
 ///
-/// # Safety
-/// The call must be sound with these arguments.
-unsafe fn trap(mut number: isize, first: usize, second: usize) -> isize {
-    // SAFETY: the caller vouches for it.
-    unsafe {
-        asm!("syscall", inout("rax") number, in("rdi") first, in("rsi") second,
-            out("rcx") _, out("r11") _);
-    }
-    number
+/// glibc expects the image to have one segment, and Go expects symbol versions. It consists of the
+/// ELF header, the program headers, the dynamic section, and the tables to which that points.
+macro_rules! image {
+    (
+        machine: $machine:literal, version: $version:literal, version_hash: $hash:literal,
+        names: [$first:literal, $second:literal, $third:literal, $fourth:literal],
+        code: $code:literal, $($operands:tt)*
+    ) => {
+        core::arch::global_asm!(
+            r#".pushsection .vdso, "ax"
+            .macro symbol name, code
+              .long \name - .Lnames; .byte 0x12, 0; .short 1; .quad \code - .Lelf, 4
+            .endm
+            .Lelf: .byte 0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0; .quad 0
+              .short 3, {machine}; .long 1; .quad 0, .Lsegments - .Lelf, 0
+              .long 0; .short 64, 56, 2, 64, 0, 0
+            .Lsegments: .long 1, 5; .quad 0, 0, 0, .Lend - .Lelf, .Lend - .Lelf, 4096
+              .long 2, 4; .quad .Ldynamic - .Lelf, .Ldynamic - .Lelf, .Ldynamic - .Lelf, 160, 160, 8
+            .Ldynamic: .quad 4, .Lhash - .Lelf, 5, .Lnames - .Lelf, 6, .Lsymbols - .Lelf
+              .quad 10, .Lnames_end - .Lnames, 11, 24, 14, .Lsoname - .Lnames
+              .quad 0x6ffffff0, .Lsymbol_versions - .Lelf, 0x6ffffffc, .Lversions - .Lelf
+              .quad 0x6ffffffd, 2, 0, 0
+            .Lhash: .long 1, 5, 1, 0, 2, 3, 4, 0
+            .Lsymbols: .quad 0, 0, 0
+              symbol .Lname1, .Lcode1; symbol .Lname2, .Lcode2; symbol .Lname3, .Lcode3
+              symbol .Lname4, .Lcode4
+            .Lversions: .short 1, 1, 1, 1; .long 0x0deebfa1, 20, 28, .Lsoname - .Lnames, 0
+              .short 1, 0, 2, 1; .long {hash}, 20, 0, .Lversion - .Lnames, 0
+            .Lsymbol_versions: .short 0, 2, 2, 2, 2
+            .Lnames: .byte 0"#,
+            concat!(".Lversion: .asciz \"", $version, "\""),
+            r#".Lsoname: .asciz "linux-vdso.so.1""#,
+            concat!(".Lname1: .asciz \"", $first, "\"; .Lname2: .asciz \"", $second, "\""),
+            concat!(".Lname3: .asciz \"", $third, "\"; .Lname4: .asciz \"", $fourth, "\""),
+            ".Lnames_end:",
+            $code,
+            ".Lend: .popsection",
+            machine = const $machine,
+            hash = const $hash,
+            $($operands)*
+        );
+    };
 }
+pub(crate) use image;
 
-fn read(clock: usize) -> u64 {
-    const SCHED_YIELD: isize = 24;
+pub fn read(clock: usize) -> u64 {
     let (clocks, reads) = (&shared().clocks, &shared().reads);
     let total = || reads[MONOTONIC].load(Relaxed) + reads[WALL].load(Relaxed);
     if total() >= shared().max_reads.load(Relaxed).into() {
         // SAFETY: the call has no arguments.
-        unsafe { trap(SCHED_YIELD, 0, 0) };
+        unsafe { trap(nr::SCHED_YIELD, 0, 0) };
     }
     let reading = clocks[clock].load(Relaxed) + total() * shared().read_time.load(Relaxed);
     reads[clock].store(reads[clock].load(Relaxed) + 1, Relaxed);
     reading
 }
 
-extern "C" fn clock_gettime(clock: i32, time: Option<&mut [u64; 2]>) -> isize {
-    const CLOCK_GETTIME: isize = 228;
+pub extern "C" fn clock_gettime(clock: i32, time: Option<&mut [u64; 2]>) -> isize {
     let (clock, time) = match (clock, time) {
         // `CLOCK_REALTIME`, coarse or not.
         (0 | 5, Some(time)) => (WALL, time),
@@ -85,7 +77,7 @@ extern "C" fn clock_gettime(clock: i32, time: Option<&mut [u64; 2]>) -> isize {
         (_, time) => {
             let address = time.map_or(0, |time| time.as_mut_ptr() as usize);
             // SAFETY: the address is null, or that of a writable `timespec`.
-            return unsafe { trap(CLOCK_GETTIME, clock as usize, address) };
+            return unsafe { trap(nr::CLOCK_GETTIME, clock as usize, address) };
         }
     };
     let now = read(clock);
@@ -93,21 +85,9 @@ extern "C" fn clock_gettime(clock: i32, time: Option<&mut [u64; 2]>) -> isize {
     0
 }
 
-extern "C" fn gettimeofday(time: Option<&mut [u64; 2]>, zone: Option<&mut [i32; 2]>) -> isize {
+pub extern "C" fn gettimeofday(time: Option<&mut [u64; 2]>, zone: Option<&mut [i32; 2]>) -> isize {
     let now = read(WALL);
     time.into_iter().for_each(|time| *time = [now / SECOND, now % SECOND / 1000]);
     zone.into_iter().for_each(|zone| *zone = [0; 2]);
-    0
-}
-
-extern "C" fn time(result: Option<&mut u64>) -> u64 {
-    let seconds = read(WALL) / SECOND;
-    result.into_iter().for_each(|result| *result = seconds);
-    seconds
-}
-
-extern "C" fn getcpu(cpu: Option<&mut u32>, node: Option<&mut u32>) -> isize {
-    cpu.into_iter().for_each(|cpu| *cpu = shared().core.load(Relaxed));
-    node.into_iter().for_each(|node| *node = 0);
     0
 }

@@ -1,9 +1,10 @@
 //! Reads ELF executables, and maps them as Linux does.
 
 use crate::disk::Write;
-use crate::errno::{SysResult, fail, unsupported};
+use crate::errno::{Stop, SysResult, fail};
 use crate::file::File;
 use crate::memory::{Addr, AddressSpace as _, Mapping, Memory as _, Plain, plain};
+use crate::os::child::{ELF_MACHINE, PROCESSOR};
 use crate::space::{EXECUTABLE, PAGE, Remote};
 use libc::{PF_R, PF_W, PF_X, PROT_EXEC, PROT_READ, PROT_WRITE, PT_INTERP, PT_LOAD};
 use std::ops::Range;
@@ -79,8 +80,8 @@ impl Elf {
         if header.magic != *b"\x7fELF" || ![libc::ET_EXEC, libc::ET_DYN].contains(&header.kind) {
             return fail(libc::ENOEXEC);
         }
-        if (header.class, header.machine) != (libc::ELFCLASS64, libc::EM_X86_64) {
-            return unsupported("an executable that is not for x86-64");
+        if (header.class, header.machine) != (libc::ELFCLASS64, ELF_MACHINE) {
+            return Err(Stop::Unsupported(format!("an executable that is not for {PROCESSOR}")));
         }
         let len = usize::from(header.segments) * Segment::SIZE;
         let table = read_exact(file, header.segments_at, len)?;

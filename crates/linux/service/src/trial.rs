@@ -289,8 +289,7 @@ impl Machine {
         self.shared.serve(self.id, Arc::new(move |address| ended(life(address))));
     }
 
-    /// Runs an unmodified program as this node: now, and again after each crash. This needs x86-64
-    /// Linux.
+    /// Runs an unmodified program as this node: now, and again after each crash.
     ///
     /// Each incarnation is a real process with its own statics, whose system calls are simulated.
     /// It must stay in the foreground. Its output appears in the story, and its exit is a failure.

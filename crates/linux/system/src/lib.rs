@@ -19,7 +19,12 @@
 //! - `command`: a test that is only a command, as in `tribunal test -- COMMAND`
 //! - `exec`: a command in the middle of a saved case
 
-#![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
+#![cfg(all(
+    target_os = "linux",
+    target_env = "gnu",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    not(madsim)
+))]
 
 mod assertions;
 mod command;

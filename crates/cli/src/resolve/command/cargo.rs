@@ -9,7 +9,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The variable that sets cargo's runner on the only platform that simulates programs.
-pub(crate) const RUNNER: &str = "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER";
+pub(crate) const RUNNER: &str = match cfg!(target_arch = "aarch64") {
+    true => "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER",
+    false => "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",
+};
 
 /// The kinds of targets, as the flags of `cargo test` name them.
 const KINDS: [&str; 5] = ["lib", "bin", "test", "example", "bench"];
@@ -134,7 +137,8 @@ pub(crate) fn build_flags(program: &Path, package: &Path) -> Vec<String> {
 
 /// Returns the target directory of a test program, which is in `[TRIPLE/]PROFILE/deps` there.
 pub(super) fn target_directory(program: &Path) -> Option<&Path> {
-    program.ancestors().skip(3).find(|directory| !directory.ends_with("x86_64-unknown-linux-gnu"))
+    let triple = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
+    program.ancestors().skip(3).find(|directory| !directory.ends_with(&triple))
 }
 
 /// Returns whether a program is one that rustdoc has built from examples in documentation.

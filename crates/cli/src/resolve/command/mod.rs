@@ -151,7 +151,7 @@ pub(crate) fn quote(words: &[impl AsRef<OsStr>]) -> String {
 fn check_platform() -> Result<(), Failure> {
     if cfg!(not(systems)) {
         return Err(Failure::usage(
-            "the test of a command needs the installed `tribunal`, on x86-64 Linux with glibc",
+            "the test of a command needs the installed `tribunal`, on Linux with glibc",
         ));
     }
     Ok(())

@@ -28,7 +28,6 @@ mod entry;
 #[cfg_attr(not(target_arch = "x86_64"), path = "fibers/none.rs")]
 mod fibers;
 mod interpose;
-#[cfg(target_arch = "x86_64")]
 mod parked;
 mod process;
 mod simulation;

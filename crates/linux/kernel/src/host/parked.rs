@@ -3,6 +3,7 @@
 //! The thread stops in a signal handler, whose frame holds all its registers. A fork has that frame
 //! and the thread's stack, so a new thread can return from the handler in its place.
 
+use super::traps;
 use crate::os::raw::{self, Gate, real};
 use libc::{c_int, c_void, siginfo_t};
 use std::io;
@@ -10,8 +11,9 @@ use std::ptr::null_mut;
 use std::sync::atomic::AtomicPtr;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The frame and the pointer of the thread that has stopped last, which then opens `HAS_STOPPED`.
-static STOPPED: [AtomicPtr<c_void>; 2] = [const { AtomicPtr::new(null_mut()) }; 2];
+/// The frame, the thread pointer and the handle of the thread that has stopped last, which then
+/// opens `HAS_STOPPED`.
+static STOPPED: [AtomicPtr<c_void>; 3] = [const { AtomicPtr::new(null_mut()) }; 3];
 static HAS_STOPPED: Gate = Gate::new();
 
 /// A thread that has stopped.
@@ -22,7 +24,7 @@ pub(super) struct Parked {
     id_word: *mut c_void,
 }
 
-/// Returns the offset of [`Parked::id_word`] from the thread pointer. The C library publishes the
+/// Returns the offset of [`Parked::id_word`] from a thread's handle. The C library publishes the
 /// layout of its threads for debuggers, each field as its size, its count and its offset.
 fn id_offset() -> Option<usize> {
     // SAFETY: the name ends with a zero. If the symbol exists, it is a constant array of three.
@@ -39,10 +41,10 @@ pub(super) fn is_supported() -> bool {
 }
 
 extern "C" fn on_signal(_: c_int, _: *mut siginfo_t, frame: *mut c_void) {
-    // SAFETY: the call has no preconditions. On x86-64, glibc returns the thread pointer.
-    let thread_pointer =
-        std::ptr::with_exposed_provenance_mut(unsafe { libc::pthread_self() } as _);
-    STOPPED.iter().zip([frame, thread_pointer]).for_each(|(to, value)| to.store(value, Relaxed));
+    // SAFETY: the call has no preconditions.
+    let handle = std::ptr::with_exposed_provenance_mut(unsafe { libc::pthread_self() } as _);
+    let values = [frame, traps::thread_pointer(), handle];
+    STOPPED.iter().zip(values).for_each(|(to, value)| to.store(value, Relaxed));
     HAS_STOPPED.open();
     raw::park_forever();
 }
@@ -58,10 +60,11 @@ impl Parked {
             return Err(io::Error::last_os_error());
         }
         HAS_STOPPED.pass();
-        let [frame, thread_pointer] = STOPPED.each_ref().map(|stored| stored.load(Relaxed));
+        let [frame, thread_pointer, current] =
+            STOPPED.each_ref().map(|stored| stored.load(Relaxed));
         let own = handle.map(|handle| std::ptr::with_exposed_provenance_mut(handle as usize));
         let id_word = own
-            .unwrap_or(thread_pointer)
+            .unwrap_or(current)
             .wrapping_byte_add(id_offset().ok_or(io::ErrorKind::Unsupported)?);
         Ok(Self { frame, thread_pointer, id_word })
     }
@@ -82,17 +85,14 @@ impl Parked {
             | CLONE_SETTLS
             | CLONE_CHILD_CLEARTID;
         extern "C" fn start(frame: *mut c_void) -> c_int {
-            // Only programs have snapshots, and they need dispatch, which worked in the original.
-            let _ = super::traps::enable_on_this_thread(false);
+            // Its creator has no traps. Enabling them has worked in the original.
+            let _ = traps::enable_on_this_thread(true);
             // SAFETY: `frame` is an intact signal frame of the thread whose stack and thread-local
             // storage this one has. That thread's calls were real when it stopped, so this one is.
-            unsafe {
-                std::arch::asm!("mov rsp, {}", "mov eax, 15", "syscall", in(reg) frame,
-                    options(noreturn))
-            }
+            unsafe { traps::return_to(frame) }
         }
-        // The handler's return address lies just below the frame.
-        let stack = self.frame.wrapping_byte_sub(64);
+        // The rest of the frame lies just below: a return address, or a `siginfo_t`.
+        let stack = self.frame.wrapping_byte_sub(2 * size_of::<siginfo_t>());
         // SAFETY: only the handler has used the stack below the frame, and the caller vouches that
         // no thread here uses this stack or this thread-local storage.
         let id = unsafe {

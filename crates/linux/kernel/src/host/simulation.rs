@@ -5,6 +5,7 @@ use super::stacks::Threads;
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
 use super::{fibers, interpose, stacks, steps, traps};
 use crate::id::ThreadId;
+use crate::os::child::launcher;
 use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, is_out_of_time, raw};
 use crate::state::{Config, Kernel};
 use libc::c_void;
@@ -79,6 +80,8 @@ pub(super) enum Event {
     End(Result<(), Reason>),
     /// This thread waits at its gate, so that a snapshot can be taken.
     Offer(ThreadId),
+    /// A thread waits for [`launcher::serve`].
+    Launch,
 }
 
 /// Held for the duration of a simulation, since a process runs one at a time.
@@ -175,6 +178,9 @@ pub(super) fn prepare(config: &Config) {
     crate::os::code::prepare();
     steps::prepare();
     traps::prepare(!config.interpose_only);
+    if !raw::has_user_dispatch() {
+        launcher::delegate(|| report(Event::Launch));
+    }
     fibers::prepare(traps::are_enabled() && !config.real_threads);
     OUT_OF_TIME.store(false, Ordering::Relaxed);
     HAS_PROGRESSED.store(false, Ordering::Relaxed);
@@ -283,6 +289,10 @@ fn watch(
         let mut paused = match event.ok_or(Reason::Stuck)? {
             Event::End(end) => return end,
             Event::Offer(thread) => Paused::new(thread),
+            Event::Launch => {
+                launcher::serve();
+                continue;
+            }
         };
         if !is_out_of_time() {
             on_offer(&mut paused);

@@ -7,7 +7,6 @@
 //! A fork dies with its parent, and its programs with their pipe to it.
 
 use super::fibers;
-#[cfg(target_arch = "x86_64")]
 use super::parked::{self, Parked};
 use super::process::MORE;
 use super::simulation::stay_on_this_core;
@@ -278,27 +277,3 @@ fn reap_until(child: i32) -> Option<i32> {
         }
     }
 }
-
-/// Programs run only on x86-64, so no other simulation is ever frozen.
-#[cfg(not(target_arch = "x86_64"))]
-mod parked {
-    use std::io;
-
-    pub(super) enum Parked {}
-
-    pub(super) fn is_supported() -> bool {
-        false
-    }
-
-    impl Parked {
-        pub(super) fn new(_: i32, _: Option<libc::pthread_t>) -> io::Result<Self> {
-            Err(io::ErrorKind::Unsupported.into())
-        }
-
-        pub(super) unsafe fn revive(&self) -> io::Result<i32> {
-            match *self {}
-        }
-    }
-}
-#[cfg(not(target_arch = "x86_64"))]
-use parked::Parked;

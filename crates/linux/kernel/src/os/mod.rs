@@ -15,10 +15,12 @@ pub(crate) mod lists;
 pub(crate) mod maps;
 pub(crate) mod memory;
 pub(crate) mod raw;
+#[cfg_attr(target_arch = "aarch64", expect(dead_code, reason = "no thread is single-stepped"))]
 pub(crate) mod spins;
 mod suspensions;
 pub(crate) mod symbols;
 pub(crate) mod unwind;
+#[cfg_attr(target_arch = "aarch64", expect(dead_code, reason = "no thread is single-stepped"))]
 pub(crate) mod x86;
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -58,6 +58,12 @@ pub(crate) unsafe fn syscall(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> 
     if result == -1 { -(errno() as isize) } else { result }
 }
 
+/// Returns an entry of this process's auxiliary vector, or 0.
+pub(crate) fn auxiliary(key: libc::c_ulong) -> usize {
+    // SAFETY: the call takes no pointers.
+    unsafe { libc::getauxval(key) as usize }
+}
+
 /// Returns the real id of this thread.
 pub(crate) fn thread_id() -> i32 {
     // SAFETY: `gettid` has no arguments and no effect.
@@ -83,6 +89,13 @@ pub(crate) fn has_user_dispatch() -> bool {
         cfg!(target_arch = "x86_64")
             && syscall(libc::SYS_prctl, [PR_SET_SYSCALL_USER_DISPATCH, 0, 0, 0, 0, 0]) == 0
     })
+}
+
+/// Returns whether the host allows seccomp filters. If so, it fails to read a null one.
+pub(crate) fn has_seccomp() -> bool {
+    let set_filter = libc::SECCOMP_SET_MODE_FILTER as usize;
+    // SAFETY: with a null filter, the call fails and changes nothing.
+    unsafe { syscall(libc::SYS_seccomp, [set_filter, 0, 0, 0, 0, 0]) == -libc::EFAULT as isize }
 }
 
 /// A handler for real signals.

@@ -3,7 +3,6 @@
 //! A breakpoint is an `int3` in place of a site's first byte. Only one thread runs at a time, so
 //! nothing is missed while that byte is back for a single step.
 
-use super::registers::Register::Rip;
 use crate::errno::{SysResult, unsupported};
 use crate::id::{Ino, ThreadId};
 use crate::memory::Addr;
@@ -122,9 +121,10 @@ impl Kernel {
             return Ok(false);
         };
 
-        registers[Rip] -= 1;
-        let Some(site) = code.site_at(registers[Rip]) else {
-            let is_own = code.parts.iter().any(|part| part.addresses.contains(&registers[Rip]));
+        let address = registers.next_instruction().0 as u64 - 1;
+        registers.jump(Addr(address as usize));
+        let Some(site) = code.site_at(address) else {
+            let is_own = code.parts.iter().any(|part| part.addresses.contains(&address));
             return if is_own { Ok(false) } else { unsupported(COPIED_CODE) };
         };
 
@@ -146,7 +146,8 @@ impl Kernel {
         self.programs.task(thread).site = None;
         if due.is_none() && site.code()[0] == LOCK_PREFIX {
             // No other thread runs, so the instruction is atomic without its prefix.
-            self.programs.task(thread).registers[Rip] += 1;
+            let registers = &mut self.programs.task(thread).registers;
+            registers.jump(registers.next_instruction().offset(1));
             return Ok(Departure::Free);
         }
 

@@ -1,6 +1,6 @@
 //! Loads an executable into a new real process.
 
-use super::registers::Registers;
+use super::registers::{self, Registers};
 use super::signals::SignalStack;
 use crate::credentials::Credentials;
 use crate::descriptor::{Kind, OpenFile};
@@ -15,6 +15,7 @@ use crate::scheduler::Channel;
 use crate::signal::Action;
 use crate::space::{EXECUTABLE, LINKER, PAGE, Remote, STACK, Space};
 use crate::state::Kernel;
+use std::env::consts::ARCH;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::sync::Arc;
@@ -104,7 +105,8 @@ impl Kernel {
             return fail(libc::E2BIG);
         }
         let elf = self.read_executable(here, path, &mut image)?;
-        let is_musl = |path: &Vec<u8>| path.ends_with(b"/ld-musl-x86_64.so.1");
+        let musl = format!("/ld-musl-{ARCH}.so.1");
+        let is_musl = |path: &Vec<u8>| path.ends_with(musl.as_bytes());
         image.has_libc_linker = self.container().is_some() && elf.interpreter.iter().any(is_musl);
         let linker =
             elf.interpreter.as_ref().map(|path| Elf::parse(self.executable(here, path)?.1));
@@ -176,10 +178,8 @@ fn build_stack(
     linker: Option<&Loaded>,
     who: &Credentials,
 ) -> Vec<u8> {
-    /// The features that every x86-64 processor has.
-    const HARDWARE: usize = 0x078b_fbff;
     const AT_MINSIGSTKSZ: u64 = 51;
-    let others = [path, b"x86_64", random];
+    let others = [path, ARCH.as_bytes(), random];
     let all = image.arguments.iter().chain(&image.environment).map(Vec::as_slice).chain(others);
     let (mut strings, mut offsets) = (Vec::new(), Vec::new());
     for string in all {
@@ -192,8 +192,8 @@ fn build_stack(
     let (environment, others) = rest.split_at(image.environment.len());
     let auxiliary = [
         (libc::AT_SYSINFO_EHDR, child::VDSO),
-        (AT_MINSIGSTKSZ, 2048),
-        (libc::AT_HWCAP, HARDWARE),
+        (AT_MINSIGSTKSZ, libc::MINSIGSTKSZ),
+        (libc::AT_HWCAP, registers::features()),
         (libc::AT_PAGESZ, PAGE),
         (libc::AT_CLKTCK, 100),
         (libc::AT_PHDR, program.headers[0]),

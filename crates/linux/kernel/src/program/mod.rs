@@ -16,6 +16,8 @@ mod exec;
 mod frame;
 mod job;
 mod output;
+#[cfg_attr(target_arch = "aarch64", path = "registers/aarch64.rs")]
+#[cfg_attr(not(target_arch = "aarch64"), path = "registers/x86_64.rs")]
 pub(crate) mod registers;
 mod reports;
 pub(crate) mod robust;
@@ -49,7 +51,7 @@ use crate::signal::Action;
 use crate::space::{Remote, Space};
 use crate::state::Kernel;
 use node::{Map, Set};
-use registers::{Register, Registers};
+use registers::Registers;
 use signals::{Info, SignalStack};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -376,7 +378,7 @@ impl Kernel {
             return Ok(());
         };
         let memory = self.programs.memory(thread);
-        memory.limit(&resources, self.programs.task(thread).registers.address(Register::Rsp))
+        memory.limit(&resources, self.programs.task(thread).registers.stack_pointer())
     }
 
     /// Returns a new thread id. Outside a container, a restarted program does not get its old one.

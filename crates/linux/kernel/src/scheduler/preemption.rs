@@ -100,7 +100,7 @@ impl Kernel {
 
         let lacks_name = !is_at_call || is_listed && call.is_some() && target.is_none();
         let task = self.programs.find(id).filter(|_| is_traced_program && lacks_name);
-        let stack = task.map(|task| task.real.capture(&task.registers.0));
+        let stack = task.and_then(|task| task.real.capture(&task.registers.0));
         self.scheduler.preempted.push(Preempted { machine, preemption, call, target, stack });
     }
 

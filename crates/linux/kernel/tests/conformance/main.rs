@@ -4,7 +4,6 @@
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 #![expect(unsafe_code, reason = "the tests make system calls directly")]
 
-#[cfg(target_arch = "x86_64")]
 mod container;
 mod harness;
 #[path = "../common/isolation.rs"]
@@ -15,7 +14,6 @@ mod directories;
 
 mod files;
 
-#[cfg(target_arch = "x86_64")]
 mod processes;
 
 mod sockets;

@@ -52,7 +52,7 @@ fn command() -> Command {
 }
 
 /// Returns what the current comparison's body sees on the real kernel.
-#[cfg(target_arch = "x86_64")]
+
 fn on_linux() -> String {
     let home = tempfile::tempdir().expect("a temporary directory");
     let output = command()
@@ -91,7 +91,7 @@ pub fn simulate<T: Send + 'static>(
     harness: impl FnOnce(Id, &Path) -> T + Send,
 ) -> Option<T> {
     kernel::programs_are_supported().ok()?;
-    let (command, deadline) = (command(), Some(Duration::from_secs(120)));
+    let (command, deadline) = (command(), config.deadline.or(Some(Duration::from_secs(120))));
     let seen = kernel::simulate(Config { deadline, ..config }, || {
         let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
         let home = control::disk(machine);
@@ -113,7 +113,7 @@ pub fn assert_same(simulated: &str, linux: &str) {
 
 /// Asserts that a body sees the same on both kernels. This is for bodies that only a program can
 /// run.
-#[cfg(target_arch = "x86_64")]
+
 #[track_caller]
 pub fn compare<T: Debug>(body: fn(&Path) -> T) {
     if begin(body) {

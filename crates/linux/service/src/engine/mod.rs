@@ -478,7 +478,8 @@ impl Engine for Processes {
             }));
         }
         let hashes = inputs.into_iter().map(|(name, hash)| (name, format!("{hash:016x}")));
-        hashes.chain(execution::image_inputs()).collect()
+        let processor = (explorer::repro::PROCESSOR.to_owned(), std::env::consts::ARCH.to_owned());
+        hashes.chain(execution::image_inputs()).chain([processor]).collect()
     }
 
     fn export(&self, case: &str, disk: &Disk) -> Result<(), String> {

@@ -13,6 +13,8 @@ const IMAGE: &str = "the image ";
 
 /// The start of the name that an environment variable has among them.
 pub(crate) const VARIABLE: &str = "the variable ";
+/// The input that names the processor of a service's case, as Rust does.
+pub const PROCESSOR: &str = "the processor";
 /// The start of a story's line about an input that has changed.
 pub(crate) const CHANGED_INPUT: &str = "  input    ";
 
@@ -75,6 +77,15 @@ impl Context {
         })
     }
 
+    /// Returns the processor of the saved run, if that was another one.
+    pub(crate) fn other_processor<'a>(&self, saved: &'a Self) -> Option<&'a str> {
+        // Releases that did not record it ran programs only on x86-64.
+        let is_program = |input: &String| input.starts_with('/') || input.starts_with(IMAGE);
+        let implied = saved.inputs.keys().any(is_program).then_some("x86_64");
+        let old = saved.inputs.get(PROCESSOR).map(String::as_str).or(implied)?;
+        (old != self.inputs.get(PROCESSOR)?).then_some(old)
+    }
+
     /// Returns whether the project differs from the saved one, or may do so.
     pub(crate) fn has_own_changes(&self, saved: &Self) -> bool {
         self.changes(saved).any(|(input, _)| is_own(input))
@@ -97,7 +108,7 @@ impl Context {
             true => (input, "was set when the case was saved, and is not now"),
             false => (input, "is missing, or no longer read"),
         });
-        missing.chain(current)
+        missing.chain(current).filter(|(input, _)| *input != PROCESSOR)
     }
 
     /// Returns story lines that name the project's changed files, and count the others.
@@ -117,6 +128,12 @@ impl Context {
             format!("{CHANGED_INPUT}{} {how}", path.strip_prefix(PROJECT).unwrap_or(path))
         };
         let mut lines: Vec<_> = own.iter().take(MAX_LINES).map(line).collect();
+        if let Some(processor) = self.other_processor(saved) {
+            lines.insert(
+                0,
+                format!("  note     the case was saved on another processor: {processor}"),
+            );
+        }
         if let hidden @ 1.. = own.len().saturating_sub(MAX_LINES) {
             lines.push(format!("  input    and {hidden} more"));
         }
@@ -164,5 +181,18 @@ mod tests {
         let [old, new] = ["1", "2"].map(|hash| inputs(&paths.map(|path| (path, hash))));
         assert_eq!(new.describe_changes(&old), ["  input    3 installed files differ"]);
         assert!(!new.has_own_changes(&old));
+    }
+
+    #[test]
+    fn another_processor_is_named_and_is_no_change_of_the_project() {
+        let now = inputs(&[(PROCESSOR, "aarch64")]);
+        let from_x86 = inputs(&[(PROCESSOR, "x86_64")]);
+        assert_eq!(now.other_processor(&from_x86), Some("x86_64"));
+        assert!(!now.has_own_changes(&from_x86));
+        assert_eq!(now.other_processor(&now), None);
+
+        // Of the cases of earlier releases, only those with programs tell.
+        assert_eq!(now.other_processor(&inputs(&[("/bin/sh", "1")])), Some("x86_64"));
+        assert_eq!(now.other_processor(&inputs(&[])), None);
     }
 }

@@ -1,6 +1,6 @@
 //! Repros: TOML files that each hold a case and its expected verdict.
 
-pub use super::context::{image_input, recorded_image};
+pub use super::context::{PROCESSOR, image_input, recorded_image};
 
 use super::erased::{AnyCase, Erased, typed};
 use super::{text, value};

@@ -86,7 +86,9 @@ impl Replay {
         let shown = path.display();
         let mark = format!("If you have fixed its bug, run `{program} mark-fixed {shown}`");
         match (self.status, &self.replayed) {
-            (_, Replayed::Drifted(why)) if self.is_nondeterministic() => {
+            (_, Replayed::Drifted(why))
+                if self.is_nondeterministic() || why.starts_with(OTHER_PROCESSOR) =>
+            {
                 Err(format!("{shown}: {why}"))
             }
             (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
@@ -129,6 +131,8 @@ impl Replay {
     }
 }
 
+/// The start of the reason for a drift, if an open case passes on another processor than its own.
+pub(crate) const OTHER_PROCESSOR: &str = "it is from another processor";
 /// The start of the reason for a drift, if two runs of the case differ.
 pub(crate) const NONDETERMINISM: &str = "nondeterminism";
 

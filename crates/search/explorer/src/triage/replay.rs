@@ -6,7 +6,7 @@ use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::report::describe::repro_of;
-use crate::report::replayed::{Checked, NONDETERMINISM, Replay, Replayed};
+use crate::report::replayed::{Checked, NONDETERMINISM, OTHER_PROCESSOR, Replay, Replayed};
 use crate::report::story;
 use crate::run::outcome::Outcome;
 use crate::run::traced::Traced;
@@ -83,6 +83,17 @@ pub(crate) fn check(
         let cases = story::plural(tried, "similar case");
         notes.push(format!("  nearby   {cases} did not have this failure either"));
     }
+
+    // Other machine code takes other paths, so there a pass does not show that the bug is gone.
+    if repro.status == Status::Open
+        && run.outcome.verdict.holds()
+        && let Some(processor) = context.other_processor(&saved)
+    {
+        let why = format!("{OTHER_PROCESSOR}, and only a pass on {processor} shows a fix");
+        replayed = Replayed::Drifted(why.clone());
+        run.unchecked = Some(why);
+    }
+
     let replay = Replay {
         status: repro.status,
         replayed,

@@ -7,6 +7,7 @@
 //! The vDSO is code that Linux maps into each process, to read clocks without a system call. That
 //! would reveal the real time, so `vdso` overwrites its functions with the *stubs* from here.
 
+use crate::program::registers::CounterRead;
 use libc::{c_void, ucontext_t};
 use std::ffi::CStr;
 
@@ -61,26 +62,32 @@ pub(super) fn repeat_with(context: &mut ucontext_t, argument: u32) {
 /// # Safety
 /// That instruction must be readable.
 pub(super) unsafe fn emulate_counter(context: &mut ucontext_t, ticks: impl Fn() -> u64) -> bool {
-    // The encodings of `mrs`, whose lowest bits select the destination.
-    const DESTINATION: u32 = 0x1f;
-    const CNTFRQ: u32 = 0xd53b_e000;
-    const CNTVCT: u32 = 0xd53b_e040;
-    const CNTVCTSS: u32 = 0xd53b_e0c0;
-
     let state = &mut context.uc_mcontext;
     // SAFETY: the caller vouches for it, and every instruction is an aligned word.
     let instruction = unsafe { *(state.pc as *const u32) };
-    let value = match instruction & !DESTINATION {
-        // The simulated counter runs at 1 GHz on every host.
-        CNTFRQ => 1_000_000_000,
-        CNTVCT | CNTVCTSS => ticks(),
-        _ => return false,
-    };
+    let Some(read) = CounterRead::of(instruction) else { return false };
 
-    // The last destination is the zero register, which has no slot.
-    if let Some(register) = state.regs.get_mut((instruction & DESTINATION) as usize) {
-        *register = value;
-    }
+    read.finish(&mut state.regs, ticks);
     state.pc += 4;
     true
+}
+
+/// Returns `tpidr_el0`.
+pub(in crate::host) fn thread_pointer() -> *mut c_void {
+    let pointer;
+    // SAFETY: the instruction only reads a register.
+    unsafe { std::arch::asm!("mrs {}, tpidr_el0", out(reg) pointer, options(nomem, nostack)) };
+    pointer
+}
+
+/// Returns from the signal handler that has got this context.
+///
+/// # Safety
+/// Its signal frame must be intact, and this thread must be able to go on in the frame's place.
+pub(in crate::host) unsafe fn return_to(context: *mut c_void) -> ! {
+    let frame = context.wrapping_byte_sub(size_of::<libc::siginfo_t>());
+    // SAFETY: the caller vouches for the frame, which `rt_sigreturn` finds by the stack pointer.
+    unsafe {
+        std::arch::asm!("mov sp, x0", "mov x8, 139", "svc 0", in("x0") frame, options(noreturn))
+    }
 }

@@ -18,6 +18,8 @@ mod cpu;
 mod seccomp;
 mod vdso;
 
+pub(super) use cpu::{return_to, thread_pointer};
+
 use super::entry::system_call;
 use super::threads::{InKernel, SELECTOR, current};
 use super::{fibers, steps};
@@ -50,7 +52,7 @@ struct Installed {
 
 /// Returns whether this host can trap system calls.
 pub(super) fn are_available() -> bool {
-    raw::has_user_dispatch() || seccomp::is_available()
+    raw::has_user_dispatch() || raw::has_seccomp()
 }
 
 /// Describes the clocks that stay real on this host, although system calls are trapped.
@@ -106,7 +108,7 @@ fn install_handlers() -> Installed {
 }
 
 /// Enables traps on this thread. New threads do not inherit Syscall User Dispatch, but they do
-/// inherit the seccomp filter from the simulation's first thread.
+/// inherit the seccomp filter, so only a thread whose creator has none `is_first`.
 pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
     use_signal_stack();
     let Some(installed) = INSTALLED.get() else { return Ok(()) };

@@ -20,3 +20,11 @@ pub(super) fn prepare(_wanted: bool) {}
 pub(super) fn enable_on_this_thread(_is_first: bool) -> std::io::Result<()> {
     Ok(())
 }
+
+pub(super) fn thread_pointer() -> *mut libc::c_void {
+    unreachable!("only programs have snapshots, and they need traps")
+}
+
+pub(super) unsafe fn return_to(_context: *mut libc::c_void) -> ! {
+    unreachable!("only programs have snapshots, and they need traps")
+}

@@ -6,8 +6,8 @@
 //! The handler then forwards those of the harness through the *gate* (`os::gate`), the one address
 //! from which the filter allows every call.
 //!
-//! A filter cannot be removed, and survives `exec`. So only simulated threads have it, and they
-//! never start a process.
+//! A filter cannot be removed, and survives `exec`. So only simulated threads have it, and
+//! another thread starts their processes (`os::child::launcher`).
 
 use super::cpu;
 use crate::os::gate;
@@ -24,13 +24,6 @@ const APPROVED: u32 = 0x7472_6962;
 const SET_FILTER: usize = libc::SECCOMP_SET_MODE_FILTER as usize;
 /// The size of Linux's set of signals, which is smaller than the C library's.
 const SIGSET_SIZE: usize = 8;
-
-/// Returns whether the host allows filters. If so, it tries to read a null one, and gets `EFAULT`.
-pub(super) fn is_available() -> bool {
-    // SAFETY: with a null filter, the call fails and changes nothing.
-    let result = unsafe { gate::call(libc::SYS_seccomp, [SET_FILTER, 0, 0, 0, 0, 0]) };
-    result == -libc::EFAULT as isize
-}
 
 /// Returns whether our filter has raised a `SIGSYS`.
 pub(super) fn has_raised(info: &siginfo_t) -> bool {

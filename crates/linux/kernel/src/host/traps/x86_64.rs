@@ -83,3 +83,22 @@ pub(super) unsafe fn emulate_counter(context: &mut ucontext_t, ticks: impl Fn() 
     registers[REG_RIP as usize] += opcode.len() as i64;
     true
 }
+
+/// Returns the base of `fs`, which the C library also keeps at that address.
+pub(in crate::host) fn thread_pointer() -> *mut c_void {
+    let pointer;
+    // SAFETY: every thread of the C library has that word.
+    unsafe { std::arch::asm!("mov {}, fs:0", out(reg) pointer, options(readonly, nostack)) };
+    pointer
+}
+
+/// Returns from the signal handler that has got this context.
+///
+/// # Safety
+/// Its signal frame must be intact, and this thread must be able to go on in the frame's place.
+pub(in crate::host) unsafe fn return_to(context: *mut c_void) -> ! {
+    // SAFETY: the caller vouches for the frame, which `rt_sigreturn` finds by the stack pointer.
+    unsafe {
+        std::arch::asm!("mov rsp, {}", "mov eax, 15", "syscall", in(reg) context, options(noreturn))
+    }
+}

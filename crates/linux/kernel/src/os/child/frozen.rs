@@ -93,7 +93,7 @@ impl Frozen {
             let mut areas = special_areas(name, threads[0].id())?;
             areas.retain(|area| !(VDSO..=SHARED).contains(&area.addresses.start));
             let threads =
-                threads.into_iter().map(|thread| thread.thread_pointer().map(|tp| (thread, tp)));
+                threads.into_iter().map(|thread| thread.revival_pointer().map(|tp| (thread, tp)));
             Ok(Process { threads: threads.collect::<io::Result<_>>()?, areas })
         };
         let processes = processes
@@ -211,21 +211,11 @@ impl Thread {
         }
     }
 
-    fn thread_pointer(&self) -> io::Result<usize> {
-        match ordered(self.segment_base(GET_GS))? {
-            0 => ordered(self.segment_base(GET_FS)),
-            _ => Err(io::Error::other("it uses the GS register")),
+    /// Returns the thread pointer, which is all that a copy needs besides its signal frame.
+    fn revival_pointer(&self) -> io::Result<usize> {
+        if let Some(register) = ordered(self.other_thread_register())? {
+            return Err(io::Error::other(format!("it uses the {register} register")));
         }
-    }
-
-    /// Returns the base of `fs` or `gs`, given the request of `arch_prctl` for that.
-    pub(super) fn segment_base(&self, request: usize) -> SysResult {
-        /// The `libc` crate has this number only when it is compiled for x86-64.
-        const SYS_ARCH_PRCTL: i64 = 158;
-        let word = self.slot().words[6].as_ptr() as usize - self.family.shared + SHARED;
-        self.call(SYS_ARCH_PRCTL, [request, word, 0, 0, 0, 0]).map(|_| self.word(6) as usize)
+        ordered(self.thread_pointer())
     }
 }
-
-pub(super) const GET_FS: usize = 0x1003;
-const GET_GS: usize = 0x1004;

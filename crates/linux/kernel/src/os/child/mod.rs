@@ -3,16 +3,20 @@
 //! A program can overwrite the memory that it shares with us. So we access that memory only through
 //! atomics, and use nothing in it as an index or as an address in this process.
 
+#[cfg_attr(target_arch = "aarch64", path = "aarch64.rs")]
+#[cfg_attr(not(target_arch = "aarch64"), path = "x86_64/mod.rs")]
+mod cpu;
 mod frozen;
+pub(crate) mod launcher;
 mod process;
 #[path = "../../../loader/protocol.rs"]
-mod protocol;
-mod spin;
+#[expect(dead_code, reason = "each processor needs only some of it")]
+pub(crate) mod protocol;
+#[cfg_attr(target_arch = "aarch64", expect(dead_code, reason = "no thread is single-stepped"))]
 mod stretch;
 
+pub(crate) use cpu::*;
 pub(crate) use frozen::Frozen;
-#[cfg(target_arch = "x86_64")]
-pub(crate) use protocol::Opcode;
 pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
 pub use stretch::Instruction;
 pub(crate) use stretch::Stretch;
@@ -23,8 +27,8 @@ use super::{is_out_of_time, raw};
 use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::memory::{Addr, Mapping};
 use process::Child;
-use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, SLOTS, STACK_SIZE, Shared, Slot};
-use spin::Watch;
+use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, TELL_THREAD_POINTER};
+use protocol::{SLOTS, STACK_SIZE, Shared, Slot};
 use std::io::{self, PipeWriter};
 use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd};
 use std::os::unix::process::CommandExt as _;
@@ -33,10 +37,11 @@ use std::ptr::{null_mut, without_provenance_mut};
 use std::sync::atomic::AtomicI32;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use stretch::Outcome;
 
 static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 
+/// The only size of pages that the simulation has.
+const PAGE_SIZE: usize = 4096;
 /// How long to wait for a thread, before checking that it is alive.
 const POLL_INTERVAL: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 10_000_000 };
 /// The minimum number of poll intervals to wait for a thread, even after the deadline.
@@ -51,10 +56,20 @@ const THREAD_FLAGS: i32 =
 /// # Errors
 /// A description of what programs need from the host.
 pub fn programs_are_supported() -> Result<(), &'static str> {
-    if !LOADER.is_empty() && raw::has_user_dispatch() {
-        return Ok(());
+    // Linux puts the first stack, which has these random bytes, at the top of the address space.
+    let top = raw::auxiliary(libc::AT_RANDOM);
+
+    if LOADER.is_empty() {
+        Err("programs need Linux with glibc, on x86-64 or arm64")
+    } else if raw::auxiliary(libc::AT_PAGESZ) != PAGE_SIZE {
+        Err("programs need a Linux with pages of 4 KiB, and this one has larger pages")
+    } else if top < VDSO {
+        Err("programs need a Linux with addresses of 48 bits, and this one has shorter addresses")
+    } else if !raw::has_user_dispatch() && !raw::has_seccomp() {
+        Err("programs need Syscall User Dispatch or seccomp filters, and this host allows neither")
+    } else {
+        Ok(())
     }
-    Err("`machine.run` needs x86-64 Linux 5.11 or later, with Syscall User Dispatch")
 }
 
 /// A program's real process and its forks, which all share one memory region with our process.
@@ -116,9 +131,31 @@ pub(crate) struct Trap {
     pub(crate) code: i32,
     pub(crate) address: Addr,
     /// For a system call, its `AUDIT_ARCH_*`.
-    pub(crate) architecture: u32,
+    architecture: u32,
     /// The number of times that the thread has read the monotonic clock, and the wall clock.
     pub(crate) clock_reads: [u64; 2],
+}
+
+impl Trap {
+    /// Returns whether it is a system call, which either of the two ways may have trapped.
+    pub(crate) fn is_call(&self) -> bool {
+        const SYS_SECCOMP: i32 = 1;
+        const SYS_USER_DISPATCH: i32 = 2;
+        self.signal == libc::SIGSYS && matches!(self.code, SYS_SECCOMP | SYS_USER_DISPATCH)
+    }
+
+    /// Returns whether that call follows the convention of 64-bit programs.
+    pub(crate) fn is_native_call(&self) -> bool {
+        const LITTLE_ENDIAN_64_BIT: u32 = 0xc000_0000;
+        self.architecture == LITTLE_ENDIAN_64_BIT | u32::from(ELF_MACHINE)
+    }
+}
+
+/// How a thread's run has ended, if not with a signal.
+#[derive(Default)]
+struct Interruption {
+    spins: bool,
+    stop: Option<Instruction>,
 }
 
 fn refused(what: &str, error: &io::Error) -> Stop {
@@ -129,7 +166,7 @@ impl Thread {
     /// Starts a process that contains only the loader.
     pub(crate) fn launch() -> SysResult<Self> {
         let thread = Self::spawn().map_err(|error| refused("start a program", &error))?;
-        thread.wait(None)?;
+        thread.wait(&mut || {})?;
         let probe = thread.read(Addr(VDSO), &mut [0]);
         let error = |Errno(errno)| io::Error::from_raw_os_error(errno);
         probe.map_err(|errno| refused("read a child's memory", &error(errno)))?;
@@ -158,12 +195,13 @@ impl Thread {
         let used = Mutex::new((0..SLOTS).map(|slot| slot == 0).collect());
         let family =
             Family { shared: shared.expose_provenance(), memory, used, _lifeline: lifeline };
+        family.shared().uses_filter.store(u32::from(!raw::has_user_dispatch()), Relaxed);
         family.shared().slots[0].turn.store(PROGRAM, Release);
         let mut command = Command::new(format!("/proc/self/fd/{}", executable.as_fd().as_raw_fd()));
         // In a process group of its own, it does not get the terminal's Ctrl-C.
         command.arg0("tribunal-program").env_clear().process_group(0);
         command.stdin(pipe).stdout(family.memory.share()?).stderr(Stdio::null());
-        let id = command.spawn()?.id() as i32;
+        let id = launcher::spawn(command)?;
         let (process, family) = (Arc::new(Child::new(id)), Arc::new(family));
         Ok(Self { process, family, slot: 0, id: id.into() })
     }
@@ -185,14 +223,15 @@ impl Thread {
 
     /// Gives the thread an order, and returns the first word of its answer.
     fn order(&self, order: u32, words: &[usize]) -> SysResult<isize> {
-        self.watched_order(order, words, None)
+        self.watched_order(order, words, &mut || {})
     }
 
+    /// Like [`order`](Self::order), and calls `watch` now and then while the thread is busy.
     fn watched_order(
         &self,
         order: u32,
         words: &[usize],
-        watch: Option<&mut Watch>,
+        watch: &mut dyn FnMut(),
     ) -> SysResult<isize> {
         let slot = self.slot();
         slot.words.iter().zip(words).for_each(|(to, word)| to.store(*word as u64, Relaxed));
@@ -215,7 +254,7 @@ impl Thread {
         unsafe { raw::syscall(libc::SYS_futex, arguments) }
     }
 
-    fn wait(&self, mut watch: Option<&mut Watch>) -> SysResult<()> {
+    fn wait(&self, watch: &mut dyn FnMut()) -> SysResult<()> {
         let mut polls = 0;
         while self.slot().turn.load(Acquire) != HOST {
             if self.futex(libc::FUTEX_WAIT, PROGRAM) != -(libc::ETIMEDOUT as isize) {
@@ -225,7 +264,7 @@ impl Thread {
             if let Some(status) = self.process.status() {
                 return Err(Stop::Failure(format!("the host has ended the process ({status})")));
             }
-            watch.iter_mut().for_each(|watch| watch.check(self));
+            watch();
             if polls >= MIN_POLLS && is_out_of_time() {
                 return Err(Stop::Unsupported(
                     "a thread that spins or computes without system calls until the deadline"
@@ -255,17 +294,8 @@ impl Thread {
             shared.clocks[clock].store(reading, Relaxed);
             shared.reads[clock].store(0, Relaxed);
         }
-        let (spins, stop) = match self.step_through(stretch, context)? {
-            Outcome::Stopped(stop) => (false, Some(stop)),
-            Outcome::Trapped => (false, None),
-            Outcome::Free => (self.run(context)?, None),
-        };
+        let Interruption { spins, stop } = self.run(context, stretch)?;
         Ok(Trap { spins, stop, ..self.last_trap() })
-    }
-
-    /// Executes one instruction. Returns its trap, if it has one.
-    pub(crate) fn step_once(&self, context: &mut Context) -> SysResult<Option<Trap>> {
-        Ok((!self.step(context, &mut Watch::default())?).then(|| self.last_trap()))
     }
 
     fn last_trap(&self) -> Trap {
@@ -293,6 +323,10 @@ impl Thread {
 
     fn set_context(&self, context: &Context) {
         self.slot().context.iter().zip(context).for_each(|(to, word)| to.store(*word, Relaxed));
+    }
+
+    fn thread_pointer(&self) -> SysResult {
+        self.order(TELL_THREAD_POINTER, &[]).map(|pointer| pointer as usize)
     }
 
     /// Makes a real system call on the thread.

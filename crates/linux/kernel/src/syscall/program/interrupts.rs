@@ -2,7 +2,6 @@
 
 use crate::errno::{Errno, SysResult, fail};
 use crate::memory::{Addr, Memory, Timespec, Timeval};
-use crate::program::registers::Register;
 use crate::syscall::Call;
 use crate::syscall::table::numbers as nr;
 use libc::{EINTR, MSG_NOSIGNAL, SA_RESTART, TIMER_ABSTIME};
@@ -44,16 +43,14 @@ pub(crate) fn temporary_mask(
     memory.get_optional(address)
 }
 
-/// Cancels a call that has just blocked, because its thread must handle a signal. Returns the value
-/// for `rax`. To restart the call, this returns the call's number, and rewinds the thread to the
-/// `syscall` instruction.
+/// Cancels a call that has just blocked, because its thread must handle a signal. Returns its
+/// result, or rewinds the thread so that it makes the call again after the handler.
 pub(crate) fn cancel(
     call: &mut Call<'_>,
     number: i64,
     arguments: [usize; 6],
     signal: i32,
 ) -> SysResult {
-    const SYSCALL_LEN: u64 = 2;
     call.kernel.cancel_wait(call.thread);
     if let Some(file) = call.kernel.descriptors.held.remove(&call.thread) {
         call.kernel.release(file);
@@ -66,8 +63,7 @@ pub(crate) fn cancel(
         if is_final || !call.process().action(signal).has(SA_RESTART) {
             return fail(EINTR);
         }
-        call.task().registers[Register::Rip] -= SYSCALL_LEN;
-        return Ok(number as usize);
+        return Ok(call.task().registers.restart_call());
     };
     let (memory, left) = (call.memory, Timespec::from_nanos(nanos));
     match (number, arguments.map(Addr)) {

@@ -13,12 +13,15 @@ const MAX_SEMAPHORES: i32 = 32_000;
 /// `SEMOPM`, the most operations in one call.
 const MAX_OPERATIONS: u32 = 500;
 
+/// The bytes after each time of a `Status`. Only x86-64 has any, which makes it longer than 88.
+const TIME_PADDING: usize = (size_of::<libc::semid_ds>() - 88) / 2;
+
 plain! {
     /// `struct semid64_ds`.
     struct Status {
         key: i32, uid: u32, gid: u32, creator_uid: u32, creator_gid: u32, mode: u32,
-        sequence: [u8; 24], operated: i64, padding: u64, changed: i64, more_padding: u64,
-        count: usize, unused: [u8; 16],
+        sequence: [u8; 24], operated: i64, padding: [u8; TIME_PADDING], changed: i64,
+        more_padding: [u8; TIME_PADDING], count: usize, unused: [u8; 16],
     }
 }
 

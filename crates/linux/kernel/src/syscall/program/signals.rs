@@ -3,7 +3,6 @@
 use crate::errno::{SysResult, fail, unsupported};
 use crate::id::{INIT, Pid};
 use crate::memory::{Addr, Timespec};
-use crate::program::registers::Register;
 use crate::program::signals::{Info, SignalStack};
 use crate::scheduler::Channel;
 use crate::signal::{FIRST_REAL_TIME, MAX_SIGNAL, bit};
@@ -32,7 +31,7 @@ pub(crate) fn sigreturn(call: &mut Call<'_>) -> SysResult {
 pub(crate) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResult {
     let new: Option<SignalStack> = call.memory.get_optional(new)?;
     let task = call.task();
-    let (previous, pointer) = (task.signal_stack, task.registers.address(Register::Rsp));
+    let (previous, pointer) = (task.signal_stack, task.registers.stack_pointer());
     task.signal_stack = match new {
         None => previous,
         Some(_) if previous.holds(pointer) => return fail(libc::EPERM),

@@ -4,9 +4,8 @@ use super::{interrupts, pids};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, unsupported};
 use crate::id::ThreadId;
-use crate::memory::Memory;
+use crate::memory::{Addr, Memory};
 use crate::os::child::Trap;
-use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip, Rsp};
 use crate::program::signals::{Effect, Info};
 use crate::program::{Departure, Pending, ProgramCall, State};
 use crate::progress::Progress;
@@ -56,8 +55,6 @@ impl Kernel {
     }
 
     fn run_to_trap(&mut self, thread: ThreadId) -> SysResult<bool> {
-        const SYS_USER_DISPATCH: i32 = 2;
-        const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
         self.check_survey()?;
         self.check_cpu_time(self.pid_of(thread));
         if self.programs.find(thread).is_none() {
@@ -94,7 +91,7 @@ impl Kernel {
         }
         self.machines[self.scheduler.threads[thread].machine.0].stepped.steps += steps;
         if let Some(stop) = trap.stop {
-            return Ok(!self.preempt_at(thread, stop, registers[Rsp]));
+            return Ok(!self.preempt_at(thread, stop, registers.stack_pointer().0 as u64));
         }
         if trap.spins {
             return self.suspend_spinner(thread);
@@ -104,18 +101,18 @@ impl Kernel {
         }
         self.programs.task(thread).spins = 0;
         let process = self.programs.process(self.pid_of(thread));
-        let is_in_linker = LINKER.contains(&registers.address(Rip).0);
+        let is_in_linker = LINKER.contains(&registers.next_instruction().0);
         let is_linking = is_in_linker && !process.image.has_libc_linker;
         process.is_loading &= is_linking;
         match (trap.signal, trap.code) {
-            (libc::SIGSYS, SYS_USER_DISPATCH) if trap.architecture == AUDIT_ARCH_X86_64 => {}
-            (libc::SIGSYS, SYS_USER_DISPATCH) => return unsupported("a 32-bit system call"),
+            _ if trap.is_call() && trap.is_native_call() => {}
+            _ if trap.is_call() => return unsupported("a 32-bit system call"),
             (libc::SIGSYS, _) | (_, ..=0) => {
                 return Err(Stop::Failure(format!("the host has sent signal {}", trap.signal)));
             }
             _ => return self.handle_fault(thread, &trap),
         }
-        let (number, arguments) = (registers[Rax] as i64, registers.arguments());
+        let (number, arguments) = registers.call();
         let is_free = is_linking || self.reads_mount_table(number, arguments[0] as i32);
         let preemptible = !is_free && self.begin_call(thread, number, arguments);
         // After `max_reads`, the yield is the vDSO's own.
@@ -161,39 +158,38 @@ impl Kernel {
         Ok(false)
     }
 
-    /// Emulates `rdtsc` and `rdtscp`, and turns any other fault into a signal. Returns whether the
-    /// thread keeps the processor.
+    /// Emulates a read of the CPU's counter, and turns any other fault into a signal. Returns
+    /// whether the thread keeps the processor.
     fn handle_fault(&mut self, thread: ThreadId, trap: &Trap) -> SysResult<bool> {
         let memory: &dyn Memory = &self.programs.memory(thread);
-        let task = self.programs.task(thread);
-        let (pid, instruction) = (task.pid, task.registers.address(Rip));
-        let len = match (trap.signal, trap.code, memory.get::<[u8; 3]>(instruction)) {
-            (libc::SIGSEGV, libc::SI_KERNEL, Ok([0x0f, 0x31, _])) => 2,
-            (libc::SIGSEGV, libc::SI_KERNEL, Ok([0x0f, 0x01, 0xf9])) => 3,
-            (signal, code, _) => {
-                let is_handled = self.programs.process(pid).effect(signal) == Effect::Handle;
-                if !is_handled || self.signals.mask(thread) & bit(signal) != 0 {
-                    self.programs.process(pid).actions.remove(&signal);
-                    self.programs.process(pid).is_init = false;
-                    let (at, by) = (trap.address.0, instruction.0);
-                    let report = format!("\n[signal {signal} for address {at:#x}, at {by:#x}]\n");
-                    self.print(pid, libc::STDERR_FILENO, report.as_bytes());
-                }
-                let source = trap.address.0 as u64;
-                return self
-                    .deliver_signal(thread, Info { signal, code, source, ..Info::default() })
-                    .map(|()| true);
-            }
+        let registers = self.programs.task(thread).registers;
+        let instruction = registers.next_instruction().0;
+        let Some(read) = registers.counter_read(trap, memory) else {
+            return self.raise_fault(thread, trap, instruction).map(|()| true);
         };
+
         // The dynamic linker reads the counter only for its statistics.
-        let ticks = if LINKER.contains(&instruction.0) { 0 } else { self.read_tsc(thread) };
-        let registers = &mut self.programs.task(thread).registers;
-        (registers[Rax], registers[Rdx]) = (ticks & 0xffff_ffff, ticks >> 32);
-        if len == 3 {
-            registers[Rcx] = 0;
+        let ticks = if LINKER.contains(&instruction) { 0 } else { self.read_tsc(thread) };
+        self.programs.task(thread).registers.finish_counter_read(read, ticks);
+        Ok(LINKER.contains(&instruction) || !self.hasten_tsc(thread))
+    }
+
+    fn raise_fault(&mut self, thread: ThreadId, trap: &Trap, instruction: usize) -> SysResult<()> {
+        let Trap { signal, code, address: Addr(address), .. } = *trap;
+        let pid = self.pid_of(thread);
+        let is_handled = self.programs.process(pid).effect(signal) == Effect::Handle;
+        if !is_handled || self.signals.mask(thread) & bit(signal) != 0 {
+            self.programs.process(pid).actions.remove(&signal);
+            self.programs.process(pid).is_init = false;
+            let report =
+                format!("\n[signal {signal} for address {address:#x}, at {instruction:#x}]\n");
+            self.print(pid, libc::STDERR_FILENO, report.as_bytes());
         }
-        registers[Rip] += len;
-        Ok(LINKER.contains(&instruction.0) || !self.hasten_tsc(thread))
+
+        self.deliver_signal(
+            thread,
+            Info { signal, code, source: address as u64, ..Info::default() },
+        )
     }
 
     fn attempt_call(&mut self, thread: ThreadId, mut pending: Box<Pending>) -> SysResult<bool> {
@@ -256,7 +252,9 @@ impl Kernel {
             self.programs.calls.push(call);
         }
         self.finish_call(thread, value, signal)?;
-        if value == -i64::from(libc::EPIPE) && interrupts::raises_sigpipe(number, arguments) {
+        // The value of a restarted call is one of its registers, and no error.
+        let is_broken_pipe = signal.is_none() && value == -i64::from(libc::EPIPE);
+        if is_broken_pipe && interrupts::raises_sigpipe(number, arguments) {
             let pid = self.programs.task(thread).pid;
             self.signal_thread(thread, self.sent_by(pid, libc::SIGPIPE));
         }
@@ -288,7 +286,7 @@ impl Kernel {
 
     /// Gives a thread the result of its call, and delivers any signal that interrupted the call.
     fn finish_call(&mut self, thread: ThreadId, value: i64, signal: Option<Info>) -> SysResult<()> {
-        self.programs.task(thread).registers[Rax] = value as u64;
+        self.programs.task(thread).registers.set_result(value);
         signal.map(|info| self.deliver_traced(thread, info)).transpose()?;
         let task = self.programs.task(thread);
         let pid = task.pid;

@@ -109,16 +109,9 @@ fn locked_pages_are_not_discarded() {
 }
 
 #[isolated::test]
-fn maps_can_be_low_and_can_lose_their_data() {
+fn maps_can_grow_down_and_can_lose_their_data() {
     compare(|_| {
         let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
-        for len in [300 << 20, 300 << 20, 300 << 20, 300 << 20, 2 << 30] {
-            let start = c!(mmap(null_mut(), len, PROT_READ, flags | libc::MAP_32BIT, -1, 0));
-            see!(
-                seen,
-                start.map(|address| (address >> 30, c!(munmap(address as *mut libc::c_void, len))))
-            );
-        }
         see!(seen, map(flags | libc::MAP_GROWSDOWN, -1).swap(1, SeqCst));
         let fd = c!(memfd_create(c"name".as_ptr(), 0)).unwrap() as i32;
         c!(ftruncate(fd, 4096)).unwrap();

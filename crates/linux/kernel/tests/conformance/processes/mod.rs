@@ -3,6 +3,9 @@
 mod aio;
 mod children;
 mod containers;
+#[cfg_attr(target_arch = "aarch64", path = "aarch64.rs")]
+#[cfg_attr(not(target_arch = "aarch64"), path = "x86_64.rs")]
+mod cpu;
 mod jobs;
 mod limits;
 mod locks;
@@ -11,6 +14,7 @@ mod privileges;
 mod semaphores;
 mod servers;
 mod signals;
+#[cfg(target_arch = "x86_64")]
 mod spins;
 mod timers;
 

@@ -37,7 +37,11 @@ fn privileged_calls_fail() {
                 c!(setfsuid(0)) == c!(getuid()),
                 c!(clock_settime(libc::CLOCK_MONOTONIC, &zeroed()))
             );
-            see!(seen, c!(prctl(libc::PR_CAPBSET_DROP, 0_usize)), c!(syscall(libc::SYS_tuxcall)));
+            see!(
+                seen,
+                c!(prctl(libc::PR_CAPBSET_DROP, 0_usize)),
+                c!(syscall(libc::SYS_nfsservctl))
+            );
             see!(seen, c!(sched_getscheduler(1)).map(drop), c!(sched_getparam(1, &mut zeroed())));
             for sets in [[0_u32; 6], [1; 6]] {
                 see!(seen, c!(syscall(libc::SYS_capset, &mut [0x2008_0522_u32, 0], &sets)));
@@ -48,8 +52,8 @@ fn privileged_calls_fail() {
 
 #[isolated::test]
 fn settings_are_read_back() {
-    compare(|directory| {
-        let (mut seen, mut clock, mut entries) = (Vec::new(), zeroed::<libc::timex>(), [0_u8; 48]);
+    compare(|_| {
+        let (mut seen, mut clock) = (Vec::new(), zeroed::<libc::timex>());
         let prctl = |option, a: usize, b: usize| c!(prctl(option, a, b, 0_usize, 0_usize));
         see!(seen, prctl(libc::PR_SET_KEEPCAPS, 1, 0), prctl(libc::PR_GET_KEEPCAPS, 0, 0));
         see!(seen, prctl(libc::PR_GET_SECUREBITS, 0, 0), prctl(libc::PR_SET_KEEPCAPS, 2, 0));
@@ -67,12 +71,6 @@ fn settings_are_read_back() {
             seen,
             c!(sched_rr_get_interval(0, &mut zeroed())),
             c!(sched_rr_get_interval(-1, &mut zeroed()))
-        );
-        let fd = c!(open(crate::files::c_path(directory).as_ptr(), libc::O_RDONLY)).unwrap();
-        see!(
-            seen,
-            c!(syscall(libc::SYS_getdents, fd, &mut entries, 48)),
-            [entries[18], entries[23]]
         );
         seen
     });

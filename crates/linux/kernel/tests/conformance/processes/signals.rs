@@ -1,5 +1,6 @@
 //! Signals and the timers that send them.
 
+use super::cpu::{fault, skip_fault};
 use super::{TICK, c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
 use crate::program::compare;
 use libc::{SA_RESTART, SIGALRM, SIGUSR1, SIGUSR2, siginfo_t, sigset_t, timespec, ucontext_t};
@@ -162,19 +163,8 @@ fn a_handler_on_its_own_stack_can_repair_a_fault() {
         c!(sigaltstack(null(), &mut stack)).unwrap();
         FLAGS.store(stack.ss_flags, SeqCst);
         note(signal, info, context);
-        let registers = &mut context.uc_mcontext.gregs;
-        registers[libc::REG_RIP as usize] += 3;
-        // SAFETY: a fault has an address, and the register is declared as overwritten.
-        unsafe {
-            registers[libc::REG_RAX as usize] = info.si_addr() as i64 + 1;
-            std::arch::asm!("pxor xmm5, xmm5", out("xmm5") _);
-        }
-    }
-    fn fault() -> (u64, f64) {
-        let (mut value, mut vector) = (16, 1.5);
-        // SAFETY: the load faults. The handler skips its three bytes, or the process dies.
-        unsafe { std::arch::asm!("mov rax, [rax]", inout("rax") value, inout("xmm5") vector) };
-        (value, vector)
+        // SAFETY: a fault has an address.
+        skip_fault(context, unsafe { info.si_addr() } as u64 + 1);
     }
     compare(|_| {
         let (mut seen, memory) = (Vec::new(), vec![0_u8; 1 << 16].leak());
@@ -242,29 +232,6 @@ fn a_thread_id_stands_for_its_process() {
             (c!(kill(tid, 0)), c!(getpgid(tid)) == c!(getpgid(0)), c!(setpgid(tid, 0)))
         };
         scope(|scope| scope.spawn(probe).join().unwrap())
-    });
-}
-
-#[isolated::test]
-fn a_handler_starts_with_the_default_floating_point_state() {
-    static SEEN: Mutex<(u32, u16)> = Mutex::new((0, 0));
-    fn exchange(new: (u32, u16)) -> (u32, u16) {
-        let mut old = (0, 0);
-        // SAFETY: the pointers are to locals, and nothing computes with floats in the new modes.
-        unsafe {
-            std::arch::asm!("stmxcsr [{}]", "fnstcw [{}]", "ldmxcsr [{}]", "fldcw [{}]",
-                in(reg) &raw mut old.0, in(reg) &raw mut old.1, in(reg) &new.0, in(reg) &new.1);
-        }
-        old
-    }
-    extern "C" fn look(_: i32, _: &mut siginfo_t, _: &mut ucontext_t) {
-        *SEEN.lock().unwrap() = exchange((0x3f80, 0x077f));
-    }
-    compare(|_| {
-        handle(SIGUSR1, look, 0);
-        let default = exchange((0x5f80, 0x0b7f));
-        c!(raise(SIGUSR1)).unwrap();
-        (exchange(default), *SEEN.lock().unwrap())
     });
 }
 

@@ -2,6 +2,7 @@
 
 use super::Condition;
 use super::canonical::Config;
+use image::PLATFORM;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -22,9 +23,6 @@ const IGNORED: &str = "\
     pids_limit pull_policy security_opt shm_size storage_opt sysctls ulimits \
     userns_mode deploy.endpoint_mode deploy.labels deploy.mode deploy.placement deploy.resources \
     deploy.rollback_config deploy.update_config";
-
-/// The starts of the names of the one platform that can run.
-const PLATFORMS: [&str; 4] = ["linux/amd64", "linux/x86_64", "amd64", "x86_64"];
 
 /// The address of the host, at which nothing answers.
 const GATEWAY: &str = "172.17.0.1";
@@ -284,11 +282,8 @@ impl Reader<'_> {
             "secrets" | "configs" => {
                 typed::<Vec<_>>(value)?.into_iter().try_for_each(|entry| self.file(key, entry))?;
             }
-            "platform"
-                if PLATFORMS.iter().any(|platform| {
-                    value.as_str().is_some_and(|own| own.starts_with(platform))
-                }) => {}
-            "platform" => return Err("only linux/amd64 can run".into()),
+            "platform" if value.as_str().is_some_and(can_run) => {}
+            "platform" => return Err(format!("only {PLATFORM} can run").into()),
             "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
             "network_mode" if *value == "bridge" => {
                 _ = self.service.ignored.insert("separate networks".into())
@@ -460,4 +455,11 @@ impl Reader<'_> {
         self.set(|container| container.mount(mount.read_only()));
         Ok(())
     }
+}
+
+/// Returns whether a platform is this host's, by Docker's name for its processor or by Linux's.
+fn can_run(platform: &str) -> bool {
+    let processor = platform.trim_start_matches("linux/");
+    let names = [PLATFORM.trim_start_matches("linux/"), std::env::consts::ARCH];
+    names.iter().any(|name| processor.starts_with(name))
 }

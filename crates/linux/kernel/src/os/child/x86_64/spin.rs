@@ -1,9 +1,8 @@
 //! Runs a program's thread, and interrupts it now and then to [check for a spin](spins).
 
-use super::frozen::GET_FS;
-use super::protocol::{INTERRUPT, RESUME, STACK_SIZE};
 use super::{Context, Thread};
 use crate::errno::SysResult;
+use crate::os::child::protocol::{INTERRUPT, RESUME, STACK_SIZE};
 use crate::os::memory::RealMemory;
 use crate::os::raw;
 use crate::os::spins::{self, Check, Finding, LONGEST_LAP};
@@ -112,13 +111,13 @@ impl spins::Stepped for Suspect<'_> {
 
 impl Thread {
     /// Runs the thread until it traps, or is found to spin. Returns whether it spins.
-    pub(super) fn run(&self, context: &mut Context) -> SysResult<bool> {
+    pub(super) fn run_freely(&self, context: &mut Context) -> SysResult<bool> {
         let watch = &mut Watch::default();
         while self.go_on(context, false, watch)? == Stopped::Interrupted {
             let is_known = known_spins().contains(&context[RIP]);
             let longest_lap = match watch.interrupts {
                 _ if is_known => LONGEST_LAP,
-                // The interrupt is an early one, or was meant for the previous call of `run`.
+                // The interrupt is an early one, or was meant for the previous call of `run_freely`.
                 0 => continue,
                 count => LONGEST_LAP.min(FIRST_LAP << (2 * count.min(4) - 2)),
             };
@@ -137,7 +136,7 @@ impl Thread {
         mut check: Check,
         watch: &mut Watch,
     ) -> SysResult<Option<Finding>> {
-        let thread_pointer = self.segment_base(GET_FS)? as u64;
+        let thread_pointer = self.thread_pointer()? as u64;
         let suspect = Suspect { thread: self, context, thread_pointer };
 
         let mut addresses = BTreeSet::new();
@@ -172,7 +171,7 @@ impl Thread {
     ) -> SysResult<Stopped> {
         context[FLAGS] |= if step { TRAP_FLAG } else { 0 };
         self.set_context(context);
-        let signal = self.watched_order(RESUME, &[], Some(watch))? as i32;
+        let signal = self.watched_order(RESUME, &[], &mut || watch.check(self))? as i32;
         *context = self.context();
         context[FLAGS] &= !(TRAP_FLAG | RESUME_FLAG);
         if [libc::SIGSYS, libc::SIGTRAP, INTERRUPT as i32].contains(&signal) {

@@ -1,0 +1,53 @@
+//! Traps a program's calls with a seccomp filter, where Syscall User Dispatch is missing.
+
+use crate::cpu::nr;
+use crate::protocol::VDSO;
+use crate::{call, check, gate_end, gate_start};
+
+const LOAD: u16 = 0x20;
+const IF_EQUAL: u16 = 0x15;
+const IF_AT_LEAST: u16 = 0x35;
+const RETURN: u16 = 0x06;
+
+const ALLOW: u32 = 0x7fff_0000;
+const TRAP: u32 = 0x0003_0000;
+
+/// The offsets of the two halves of the caller's address, in `seccomp_data`.
+const ADDRESS_LOW: u32 = 8;
+const ADDRESS_HIGH: u32 = 12;
+
+/// A `sock_filter`. A comparison skips as many statements as its result says.
+#[repr(C)]
+struct Statement {
+    code: u16,
+    skip_if_true: u8,
+    skip_if_false: u8,
+    operand: u32,
+}
+
+/// Traps every call from outside the gate, in this thread and all its descendants.
+pub fn install() {
+    const PR_SET_NO_NEW_PRIVS: usize = 38;
+    const SET_MODE_FILTER: usize = 1;
+    /// Older kernels would otherwise slow the program down, to defend a sandbox that this is not.
+    const ALLOW_SPECULATION: usize = 4;
+
+    let plain = |code, operand| Statement { code, skip_if_true: 0, skip_if_false: 0, operand };
+    let [start, end] = [gate_start as *const () as u32, gate_end as *const () as u32];
+    let filter = [
+        plain(LOAD, ADDRESS_HIGH),
+        Statement { skip_if_false: 4, ..plain(IF_EQUAL, (VDSO >> 32) as u32) },
+        plain(LOAD, ADDRESS_LOW),
+        Statement { skip_if_false: 2, ..plain(IF_AT_LEAST, start) },
+        Statement { skip_if_true: 1, ..plain(IF_AT_LEAST, end) },
+        plain(RETURN, ALLOW),
+        plain(RETURN, TRAP),
+    ];
+    let program = [filter.len(), filter.as_ptr() as usize];
+
+    // SAFETY: Linux only copies the program, which has the layout of a `sock_fprog`.
+    unsafe {
+        check(call!(nr::PRCTL, PR_SET_NO_NEW_PRIVS, 1));
+        check(call!(nr::SECCOMP, SET_MODE_FILTER, ALLOW_SPECULATION, program.as_ptr()));
+    }
+}

@@ -1,0 +1,37 @@
+//! Classifies the instructions of x86-64. Both the loader and the simulation compile this file.
+
+/// The kinds of instructions that matter while a thread is single-stepped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Opcode {
+    /// It has the prefix `lock`, or exchanges a register with memory.
+    Atomic,
+    /// It ends the stepping. `pushf` would store the trap flag, which the program could restore at
+    /// any time. `pause` belongs to a loop that waits for a lock, and would use up many steps.
+    Barrier,
+    /// It is a string instruction with the prefix `rep`, which raises a step for each round.
+    Repeated,
+    /// Any other.
+    Plain,
+}
+
+impl Opcode {
+    /// Classifies an instruction, and asks for no byte beyond its end.
+    pub fn of(byte_at: impl Fn(usize) -> u8) -> Self {
+        const MAX_LENGTH: usize = 15;
+        let mut repeats = false;
+        for offset in 0..MAX_LENGTH {
+            match byte_at(offset) {
+                0xf0 => return Self::Atomic,
+                0x86 | 0x87 if byte_at(offset + 1) >> 6 != 3 => return Self::Atomic,
+                0x9c => return Self::Barrier,
+                0xf3 if byte_at(offset + 1) == 0x90 => return Self::Barrier,
+                0xf2 | 0xf3 => repeats = true,
+                0xa4..=0xa7 | 0xaa..=0xaf if repeats => return Self::Repeated,
+                // The other prefixes.
+                0x26 | 0x2e | 0x36 | 0x3e | 0x40..=0x4f | 0x64..=0x67 => {}
+                _ => break,
+            }
+        }
+        Self::Plain
+    }
+}
