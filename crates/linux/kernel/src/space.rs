@@ -20,7 +20,7 @@ const HEAP: Range<usize> = 0x5600_0000_0000..0x5700_0000_0000;
 /// Where the dynamic linker goes.
 pub(crate) const LINKER: Range<usize> = 0x5f00_0000_0000..0x6000_0000_0000;
 /// The range for `mmap`. No address in it is used twice.
-const MAPS: Range<usize> = 0x6000_0000_0000..0x6c00_0000_0000;
+pub(crate) const MAPS: Range<usize> = 0x6000_0000_0000..0x6c00_0000_0000;
 /// The range for maps of at least [`HUGE`] bytes, with which servers reserve addresses.
 const RESERVATIONS: Range<usize> = 0x1000_0000_0000..0x5000_0000_0000;
 const HUGE: usize = 4 << 40;

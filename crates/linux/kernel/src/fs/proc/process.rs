@@ -9,7 +9,9 @@ use crate::program::Process;
 use crate::resources::Limit;
 use crate::scheduler::Status;
 use crate::signal::bit;
+use crate::space::MAPS;
 use crate::state::Kernel;
+use std::sync::Arc;
 
 const ENTRIES: &str = "auxv cgroup cmdline comm cwd environ exe fd fdinfo io limits maps \
     mountinfo mounts net root smaps stat statm status";
@@ -93,7 +95,7 @@ impl Kernel {
                     _ => text(format!("pos:\t{offset}\nflags:\t0{flags:o}\nmnt_id:\t1\n")),
                 }
             }
-            ["smaps"] => text(""),
+            ["smaps"] => text(self.shared_pages(process)),
             // A zombie has no memory.
             ["cmdline" | "environ" | "auxv" | "maps"] if first.is_none() => text(""),
             ["statm"] if first.is_none() => text("0 0 0 0 0 0 0\n"),
@@ -118,6 +120,21 @@ impl Kernel {
             [table @ ("mounts" | "mountinfo")] => self.mounts(here, table == "mountinfo"),
             _ => return None,
         })
+    }
+
+    /// Returns `smaps`, which has only what a fork shares with its parent, as one area. On arm64,
+    /// Redis does not start unless its fork has shared pages there.
+    fn shared_pages(&self, process: &Process) -> String {
+        let parent = self.programs.processes.get(&process.parent);
+        if !parent.is_some_and(|parent| Arc::ptr_eq(&parent.image, &process.image)) {
+            return String::new();
+        }
+
+        format!(
+            "{:x}-{:x} rw-p 00000000 00:00 0\nRss:               16384 kB\n\
+             Shared_Dirty:      16384 kB\nPrivate_Dirty:         0 kB\n",
+            MAPS.start, MAPS.end
+        )
     }
 
     /// Generates an entry for the runtime's init, which is not a process here, from its child.

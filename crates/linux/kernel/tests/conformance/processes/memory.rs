@@ -123,3 +123,25 @@ fn maps_can_grow_down_and_can_lose_their_data() {
         seen
     });
 }
+
+#[isolated::test]
+fn a_fork_lists_the_pages_that_it_shares() {
+    fn shares(address: usize) -> Option<bool> {
+        let has_address = |line: &&str| {
+            let mut ends = line.split(['-', ' ']).map(|end| usize::from_str_radix(end, 16));
+            matches!([ends.next(), ends.next()], [Some(Ok(start)), Some(Ok(end))]
+                if (start..end).contains(&address))
+        };
+
+        let smaps = fs::read_to_string("/proc/self/smaps").ok()?;
+        let mut area = smaps.lines().skip_while(|line| !has_address(line));
+        let shared = area.find_map(|line| line.strip_prefix("Shared_Dirty:"))?;
+        Some(shared.trim() != "0 kB")
+    }
+
+    compare(|_| {
+        let page = map(MAP_PRIVATE | MAP_ANONYMOUS, -1);
+        page.store(1, SeqCst);
+        wait(spawn(|| (shares(page.as_ptr().addr()) == Some(true)).into()))
+    });
+}
