@@ -86,8 +86,8 @@ def shows_bug(library: str, program: str, folder: Path, port: int) -> bool:
 
     _, added, _, read = map(json.loads, (folder / "history").read_text().splitlines())
     print(f"adding 7 gives {added}, and the store then has {read['value']}")
-    allowed = {"ok": [[7]], "fail": [[]], "info": [[], [7]]}[added["type"]]
-    return read["value"] not in allowed
+    allowed: dict[str, list[list[int]]] = {"ok": [[7]], "fail": [[]], "info": [[], [7]]}
+    return read["value"] not in allowed[added["type"]]
 
 
 def main(library: str, program: str) -> None:

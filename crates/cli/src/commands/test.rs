@@ -28,7 +28,8 @@ use world::{Faults, Seed};
 
 /// Test the Compose services or the programs of a tribunal.toml, or any command
 #[derive(Args)]
-#[command(after_help = format!("Examples:\n  tribunal test --faults crash,partition --budget 10m\n  \
+#[command(after_help = format!("Examples:\n  \
+    tribunal test --faults crash,partition --budget 10m\n  \
     {}='tribunal test --' cargo test", crate::resolve::command::cargo::RUNNER))]
 pub(crate) struct Arguments {
     /// The file, or its directory

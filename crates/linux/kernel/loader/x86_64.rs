@@ -121,7 +121,9 @@ pub unsafe fn trap(number: usize, first: usize, second: usize) -> isize {
 /// Both ranges must be valid, and must not overlap.
 pub unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
     // SAFETY: the caller vouches for the ranges.
-    unsafe { asm!("rep movsb", inout("rdi") to => _, inout("rsi") from => _, inout("rcx") len => _) };
+    unsafe {
+        asm!("rep movsb", inout("rdi") to => _, inout("rsi") from => _, inout("rcx") len => _)
+    };
 }
 
 /// Returns the base of `fs`.

@@ -57,4 +57,7 @@ def count() -> Reply:
     return 200, len(orders)
 
 
-serve(*{"bank": [charge, total], "shop": [buy, count]}[sys.argv[1]])
+if sys.argv[1] == "bank":
+    serve(charge, total)
+else:
+    serve(buy, count)

@@ -117,7 +117,7 @@ impl Thread {
             let is_known = known_spins().contains(&context[RIP]);
             let longest_lap = match watch.interrupts {
                 _ if is_known => LONGEST_LAP,
-                // The interrupt is an early one, or was meant for the previous call of `run_freely`.
+                // The interrupt is an early one, or was meant for the previous run.
                 0 => continue,
                 count => LONGEST_LAP.min(FIRST_LAP << (2 * count.min(4) - 2)),
             };
