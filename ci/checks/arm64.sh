@@ -40,7 +40,9 @@ write_systems() {
   finds "$tribunal" test "$systems/from-x86-64" --repros "$systems/from-x86-64/tests/repros"
 }
 
-# Usage: ci/check arm64 [VERSION_OF_LINUX], by default 6.12. The guest runs tests/conformance/arm64/init.sh.
+# Usage: ci/check arm64 [VERSION_OF_LINUX [PROCESSOR]], by default 6.12 and cortex-a72. The processor
+# `max,pauth-impdef=on` has SVE and pointer authentication. The guest runs
+# tests/conformance/arm64/init.sh.
 check_arm64() {
   local triple=aarch64-unknown-linux-gnu name path
   provision apt-get install qemu-system-arm gcc-aarch64-linux-gnu libc6-dev-arm64-cross cpio jq \
@@ -67,7 +69,7 @@ check_arm64() {
   install tests/conformance/arm64/init.sh "$work/guest/init"
   (cd "$work/guest" && find . | cpio --quiet --create --format newc) >"$work/initrd"
 
-  timeout 2h qemu-system-aarch64 -machine virt -cpu cortex-a72 -smp 2 -m 4G -nic none -nographic \
+  timeout 2h qemu-system-aarch64 -machine virt -cpu "${2:-cortex-a72}" -smp 2 -m 4G -nic none -nographic \
     -no-reboot -kernel "$work/vmlinuz" -initrd "$work/initrd" \
     -append "quiet panic=-1 CHECKOUT=\"$root\"" </dev/null | tee "$work/console"
   grep -q '^all tests have passed' "$work/console" || fail 'a test has failed in the guest'

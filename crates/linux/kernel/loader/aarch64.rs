@@ -1,7 +1,7 @@
 //! The loader's instructions, signal frames and vDSO on arm64.
 
 use crate::protocol::{CONTEXT_WORDS, HOST, SIGNAL_RETURN, VDSO};
-use crate::{cloned, start, vdso};
+use crate::{call, cloned, start, vdso};
 use core::arch::{asm, global_asm};
 
 /// System call numbers.
@@ -72,13 +72,38 @@ impl Context {
     }
 
     /// Corrects the pointers of a frame that has been copied. That of a system call has none,
-    /// because Linux discards the registers that would need more room.
+    /// unless the program uses SME, of which it is not told.
     pub fn relocate(&mut self, _shift: usize) {}
 
-    /// A thread cannot step itself on this processor.
-    pub fn is_silent_step(&self, _signal: i32, _code: i32) -> bool {
-        false
+    /// Repairs the registers of a trapped call. The simulation must hear of every signal.
+    ///
+    /// Linux takes a first argument such as -512 for its own code to restart a call. It then
+    /// rewinds the thread, or replaces the argument by `-EINTR`.
+    pub fn take_trap(&mut self, signal: i32, info: &[u64; 4]) -> bool {
+        const SIGSYS: i32 = 31;
+        const SYS_SECCOMP: i32 = 1;
+        const PROGRAM_COUNTER: usize = 32;
+        const INTERRUPTED: i64 = -4;
+
+        let [signal_and_errno, code, after_call, _] = *info;
+        if signal == SIGSYS && code as i32 == SYS_SECCOMP {
+            self.registers[PROGRAM_COUNTER] = after_call;
+            if self.registers[0] as i64 == INTERRUPTED {
+                // The filter has put the argument's lowest bits in `si_errno`.
+                self.registers[0] = (signal_and_errno >> 32) as i16 as u64;
+            }
+        }
+        true
     }
+}
+
+/// Turns pointer authentication off, if the processor has it. Its keys are random, so the signed
+/// addresses on a stack would differ in each run.
+pub fn prepare() {
+    const PR_PAC_SET_ENABLED_KEYS: usize = 60;
+    const ADDRESS_KEYS: usize = 0xf;
+    // SAFETY: the call takes no pointers, and no function of the loader signs its return address.
+    unsafe { call!(nr::PRCTL, PR_PAC_SET_ENABLED_KEYS, ADDRESS_KEYS, 0) };
 }
 
 /// Makes a simulated system call.

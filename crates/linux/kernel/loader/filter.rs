@@ -7,14 +7,20 @@ use crate::{call, check, gate_end, gate_start};
 const LOAD: u16 = 0x20;
 const IF_EQUAL: u16 = 0x15;
 const IF_AT_LEAST: u16 = 0x35;
+const AND: u16 = 0x54;
+const OR: u16 = 0x44;
 const RETURN: u16 = 0x06;
+const RETURN_ACCUMULATOR: u16 = 0x16;
 
 const ALLOW: u32 = 0x7fff_0000;
 const TRAP: u32 = 0x0003_0000;
+/// The bits of a result that become the signal's `si_errno`.
+const DATA: u32 = 0xffff;
 
-/// The offsets of the two halves of the caller's address, in `seccomp_data`.
+/// The offsets in `seccomp_data`, which is read in halves of words.
 const ADDRESS_LOW: u32 = 8;
 const ADDRESS_HIGH: u32 = 12;
+const FIRST_ARGUMENT: u32 = 16;
 
 /// A `sock_filter`. A comparison skips as many statements as its result says.
 #[repr(C)]
@@ -41,7 +47,11 @@ pub fn install() {
         Statement { skip_if_false: 2, ..plain(IF_AT_LEAST, start) },
         Statement { skip_if_true: 1, ..plain(IF_AT_LEAST, end) },
         plain(RETURN, ALLOW),
-        plain(RETURN, TRAP),
+        // `Context::take_trap` needs these bits on arm64.
+        plain(LOAD, FIRST_ARGUMENT),
+        plain(AND, DATA),
+        plain(OR, TRAP),
+        plain(RETURN_ACCUMULATOR, 0),
     ];
     let program = [filter.len(), filter.as_ptr() as usize];
 

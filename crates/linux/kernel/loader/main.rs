@@ -16,6 +16,7 @@
 #[cfg_attr(target_arch = "x86_64", path = "x86_64.rs")]
 mod cpu;
 mod filter;
+#[cfg_attr(target_arch = "x86_64", expect(dead_code, reason = "only arm64 needs all of it"))]
 mod protocol;
 mod vdso;
 
@@ -95,6 +96,7 @@ extern "C" fn start() -> ! {
         call!(nr::PRCTL, PR_SET_TSC, PR_TSC_SIGSEGV);
     }
 
+    cpu::prepare();
     if shared().uses_filter.load(Relaxed) != 0 {
         filter::install();
     }
@@ -184,8 +186,8 @@ fn slot_of(context: *const Context) -> usize {
 /// Only the real kernel may call it.
 unsafe extern "C" fn on_trap(signal: i32, info: &[u64; 4], context: *mut Context) {
     // SAFETY: the real kernel passes this thread's signal frame.
-    let frame = unsafe { &*context };
-    if frame.is_silent_step(signal, info[1] as i32) {
+    let frame = unsafe { &mut *context };
+    if !frame.take_trap(signal, info) {
         return;
     }
 

@@ -76,12 +76,13 @@ impl Context {
         self.vectors = self.vectors.wrapping_add(shift as u64);
     }
 
-    /// Returns whether its signal is a single step of which the simulation need not hear.
-    pub fn is_silent_step(&self, signal: i32, code: i32) -> bool {
+    /// Returns whether the simulation must hear of its signal, as it need not of most single steps.
+    pub fn take_trap(&mut self, signal: i32, info: &[u64; 4]) -> bool {
         const SIGTRAP: i32 = 5;
         const TRAP_TRACE: i32 = 2;
         const RIP: usize = 16;
-        signal == SIGTRAP && code == TRAP_TRACE && counts_step(self.registers[RIP] as usize)
+        let is_step = signal == SIGTRAP && info[1] as i32 == TRAP_TRACE;
+        !(is_step && counts_step(self.registers[RIP] as usize))
     }
 }
 
@@ -100,6 +101,9 @@ fn counts_step(next: usize) -> bool {
     let byte_at = |offset: usize| unsafe { ((next + offset) as *const u8).read_volatile() };
     left > 0 && (next < NULL_PAGE || Opcode::of(byte_at) == Opcode::Plain)
 }
+
+/// Would set up the process for this processor, which needs nothing.
+pub fn prepare() {}
 
 /// Makes a simulated system call.
 ///

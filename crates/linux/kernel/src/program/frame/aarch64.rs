@@ -6,7 +6,7 @@ use crate::memory::{Addr, Memory, Plain};
 use crate::os::child::protocol::SIGNAL_RETURN;
 use crate::program::Task;
 use crate::program::registers::{
-    FRAME_POINTER, LINK, PROGRAM_COUNTER, STACK_POINTER, STATE, VECTORS,
+    FRAME_POINTER, LINK, PROGRAM_COUNTER, SPECULATION, STACK_POINTER, STATE, VECTORS,
 };
 use crate::program::signals::Info;
 
@@ -27,8 +27,8 @@ const FRAME_LEN: usize = FRAME_RECORD + 16;
 /// No function may use the bytes below the stack pointer.
 pub(super) const RED_ZONE: usize = 0;
 
-/// The condition flags, which are all of the processor's state that a program may restore.
-const CONDITIONS: u64 = 0xf000_0000;
+/// The bits of the processor's state that a program may restore: mostly the condition flags.
+const OWN_STATE: u64 = 0xf000_0000 | SPECULATION;
 const SA_RESTORER: i32 = 0x0400_0000;
 
 /// Writes a frame, and points the thread at its handler.
@@ -37,7 +37,7 @@ pub(super) fn push(task: &mut Task, memory: &dyn Memory, entry: &Entry) -> Resul
     let registers = &mut task.registers.0;
     let start = top.wrapping_sub(FRAME_LEN) & !15;
     let is_fault = matches!(info.signal, libc::SIGSEGV | libc::SIGBUS) && info.code > 0;
-    registers[STATE] &= CONDITIONS;
+    registers[STATE] &= OWN_STATE;
 
     let mut frame = vec![0; FRAME_LEN];
     let mut put = |offset: usize, words: &[u64]| {
@@ -72,7 +72,7 @@ pub(super) fn pop(task: &mut Task, memory: &dyn Memory) -> SysResult<u64> {
     for (index, register) in registers[..=STATE].iter_mut().enumerate() {
         *register = word(REGISTERS + 8 * index);
     }
-    registers[STATE] &= CONDITIONS;
+    registers[STATE] &= OWN_STATE;
 
     let vectors = Addr(registers[VECTORS] as usize + RECORD_HEADER_LEN);
     memory.write(vectors, &frame[RECORDS + RECORD_HEADER_LEN..])?;

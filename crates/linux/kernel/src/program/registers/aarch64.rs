@@ -13,6 +13,9 @@ pub(super) const STATE: usize = 33;
 /// The address of the vector registers, in the loader's signal frame.
 pub(super) const VECTORS: usize = 34;
 
+/// The bit of the state that lets the processor speculate past stores. Without it, it is slower.
+pub(super) const SPECULATION: u64 = 1 << 12;
+
 const INSTRUCTION_LEN: u64 = 4;
 
 /// Returns `AT_HWCAP`: floating point, NEON, cryptography, CRC and atomics, if the host has them.
@@ -29,6 +32,7 @@ impl Registers {
     pub(super) fn at_entry(loader: &Context, entry: usize, stack: usize) -> Self {
         let mut words = [0; CONTEXT_WORDS];
         words[VECTORS] = loader[VECTORS];
+        words[STATE] = loader[STATE] & SPECULATION;
         words[PROGRAM_COUNTER] = entry as u64;
         words[STACK_POINTER] = stack as u64;
         Self(words)

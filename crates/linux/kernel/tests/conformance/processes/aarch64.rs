@@ -82,3 +82,25 @@ fn a_spin_ends_the_simulation_at_its_deadline() {
         assert!(why.contains("a thread that spins"), "{why}");
     }
 }
+
+#[isolated::test]
+fn an_argument_that_looks_like_a_restart_code_arrives_intact() {
+    compare(|_| {
+        let set_mask = |mask: i64| super::c!(syscall(libc::SYS_umask, mask));
+        Vec::from_iter((-517..-510).chain([-4]).map(|mask| set_mask(mask).and(set_mask(0))))
+    });
+}
+
+#[isolated::test]
+fn a_return_address_is_not_signed_with_a_random_key() {
+    let sign = |_: &_| {
+        let mut address: u64 = 0x1000;
+        // SAFETY: this is `pacia1716`, which changes only `x17`, or else does nothing.
+        unsafe { asm!("hint 8", inout("x17") address, in("x16") 0_u64) };
+        address
+    };
+
+    if program::begin(sign) {
+        assert_eq!(program::simulated().as_deref(), Some("4096"));
+    }
+}
