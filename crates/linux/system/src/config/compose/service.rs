@@ -283,7 +283,7 @@ impl Reader<'_> {
                 typed::<Vec<_>>(value)?.into_iter().try_for_each(|entry| self.file(key, entry))?;
             }
             "platform" if value.as_str().is_some_and(can_run) => {}
-            "platform" => return Err(format!("only {PLATFORM} can run").into()),
+            "platform" => return Err(format!("only {PLATFORM} can run")),
             "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
             "network_mode" if *value == "bridge" => {
                 _ = self.service.ignored.insert("separate networks".into())
