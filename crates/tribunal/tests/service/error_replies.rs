@@ -117,7 +117,7 @@ async fn writes(trial: Trial, bug: Bug) -> Verdict {
     trial.node("store").serve(move |address| serve(address, of_server.clone()));
 
     sleep(Duration::from_secs(1)).await;
-    let ask = move |request: Request, _: Ask| write(request.id as u32, stored.clone(), bug);
+    let ask = move |request: Request, _: Ask| write(request.id, stored.clone(), bug);
     trial.requests(2, asks, ask).await;
 
     trial.heal().await;

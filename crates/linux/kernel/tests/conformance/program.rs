@@ -52,7 +52,6 @@ fn command() -> Command {
 }
 
 /// Returns what the current comparison's body sees on the real kernel.
-
 fn on_linux() -> String {
     let home = tempfile::tempdir().expect("a temporary directory");
     let output = command()
@@ -113,7 +112,6 @@ pub fn assert_same(simulated: &str, linux: &str) {
 
 /// Asserts that a body sees the same on both kernels. This is for bodies that only a program can
 /// run.
-
 #[track_caller]
 pub fn compare<T: Debug>(body: fn(&Path) -> T) {
     if begin(body) {
