@@ -7,15 +7,21 @@ arm_apt() {
     -o "Dir::State::lists=$work/lists" -o "Dir::Cache=$work/lists" "${@:2}"
 }
 
-# Writes $work/vmlinuz and the root file system $work/guest. Usage: fetch_guest VERSION_OF_LINUX
+# Writes $work/vmlinuz, $work/disk and the root file system $work/guest.
+# Usage: fetch_guest VERSION_OF_LINUX
 fetch_guest() (
   cd "$work"
-  mkdir -p lists/partial guest/{dev,proc,sys,tmp,etc,sbin,usr/bin,usr/sbin}
+  mkdir -p lists/partial guest/{dev,mnt,proc,sys,tmp,etc,sbin,usr/bin,usr/sbin}
   arm_apt apt-get update --quiet=2
   image=$(arm_apt apt-cache pkgnames "linux-image-$1." | grep 'cloud-arm64$' | sort -V | tail -1) ||
     skip "needs Debian 12's package of Linux $1"
   arm_apt apt-get download --quiet=2 "$image"
   dpkg-deb --fsys-tarfile linux-image*.deb | tar -xO --wildcards './boot/vmlinuz-*' >vmlinuz
+
+  # Asynchronous I/O is compared with ext4, so the guest needs a disk, and its driver.
+  dpkg-deb --fsys-tarfile linux-image*.deb | tar -xO --wildcards '*/virtio_blk.ko*' |
+    xzcat --force >guest/virtio_blk.ko
+  /usr/sbin/mkfs.ext4 -q disk 1G
 
   # NATS is the program in Go.
   mkdir -p lists/archives/partial
@@ -46,9 +52,10 @@ write_systems() {
 check_arm64() {
   local triple=aarch64-unknown-linux-gnu name path
   provision apt-get install qemu-system-arm gcc-aarch64-linux-gnu libc6-dev-arm64-cross cpio jq \
-    busybox-static python3
+    busybox-static e2fsprogs python3 xz-utils
   provision rustup target add $triple
-  need apt-get qemu-system-aarch64 aarch64-linux-gnu-gcc cpio jq busybox /usr/bin/python3 \
+  need apt-get qemu-system-aarch64 aarch64-linux-gnu-gcc cpio jq busybox xzcat \
+    /usr/bin/python3 /usr/sbin/mkfs.ext4 \
     "$(rustc --print sysroot)/lib/rustlib/$triple"
   fetch_guest "${1:-6.12}"
   cargo build --bin tribunal --locked
@@ -71,6 +78,7 @@ check_arm64() {
 
   timeout 2h qemu-system-aarch64 -machine virt -cpu "${2:-cortex-a72}" -smp 2 -m 4G -nic none -nographic \
     -no-reboot -kernel "$work/vmlinuz" -initrd "$work/initrd" \
+    -drive "file=$work/disk,format=raw,if=virtio" \
     -append "quiet panic=-1 CHECKOUT=\"$root\"" </dev/null | tee "$work/console"
   grep -q '^all tests have passed' "$work/console" || fail 'a test has failed in the guest'
 }

@@ -12,6 +12,9 @@ mkdir /dev/shm
 mount -t tmpfs tmpfs /dev/shm
 ln -s /proc/self/fd /dev/fd
 for stream in 0:stdin 1:stdout 2:stderr; do ln -s "fd/${stream%:*}" "/dev/${stream#*:}"; done
+insmod /virtio_blk.ko
+mount -t ext4 /dev/vda /mnt
+chmod 1777 /mnt
 ip link set lo up
 echo '127.0.0.1 localhost' >/etc/hosts
 uname -srm
@@ -19,7 +22,7 @@ uname -srm
 status=0
 cd "$CHECKOUT/crates/linux/kernel"
 /tests/simulation || status=1
-/tests/conformance || status=1
+TMPDIR=/mnt /tests/conformance || status=1
 
 # Both templates and a service on rustix hold without their bugs.
 cd "$CHECKOUT/crates/tribunal"

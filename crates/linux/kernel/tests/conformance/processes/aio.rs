@@ -21,7 +21,7 @@ const FDSYNC: u16 = 3;
 const POLL: u16 = 5;
 const PREADV: u16 = 7;
 const PWRITEV: u16 = 8;
-const SYS_IO_PGETEVENTS: i64 = 333;
+const SYS_IO_PGETEVENTS: i64 = if cfg!(target_arch = "x86_64") { 333 } else { 292 };
 
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
