@@ -6,6 +6,7 @@ python3 ci/tools/without.py dispatch[,seccomp] COMMAND [ARGUMENT]...
 import ctypes
 import errno
 import os
+import signal
 import struct
 import sys
 
@@ -47,6 +48,9 @@ if __name__ == "__main__":
         case [features, *command] if command and set(features.split(",")) <= FEATURES.keys():
             for feature in features.split(","):
                 refuse(*FEATURES[feature])
+            # Python ignores these, which the command would inherit.
+            for number in (signal.SIGPIPE, signal.SIGXFSZ):
+                signal.signal(number, signal.SIG_DFL)
             os.execvp(command[0], command)
         case _:
             sys.exit(__doc__)
