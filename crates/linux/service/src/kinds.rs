@@ -81,7 +81,7 @@ mod tests {
         assert_eq!(kinds("dns,reset").map(|kinds| kinds.list(",")).as_deref(), Ok("reset,dns"));
         let refused = kinds("crash,reorder").expect_err("TCP keeps its order");
         assert!(refused.contains("\"reorder\" is not available"), "{refused}");
-        assert!(refused.ends_with("small_buffers, replace"), "{refused}");
+        assert!(refused.ends_with("replace, error_reply"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
 }

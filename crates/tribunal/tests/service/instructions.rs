@@ -50,7 +50,7 @@ fn a_check_and_an_act_under_two_locks_shrink_to_one_preemption() {
 #[test]
 fn a_closure_of_a_trial_is_stepped_under_pause() {
     let name = "service::instructions::a_closure_of_a_trial_is_stepped_under_pause";
-    let test = Test { faults: "pause", seeds: 200, ..named(name) };
+    let test = Test { faults: "pause", seeds: 1000, ..named(name) };
     let report = super::failure(&test, async |trial: Trial| {
         trial.node("seats").serve(async |address| {
             give_one_seat();

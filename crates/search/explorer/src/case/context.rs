@@ -185,14 +185,18 @@ mod tests {
 
     #[test]
     fn another_processor_is_named_and_is_no_change_of_the_project() {
-        let now = inputs(&[(PROCESSOR, "aarch64")]);
-        let from_x86 = inputs(&[(PROCESSOR, "x86_64")]);
+        let with = |name: &str, value: &str| Context {
+            inputs: [(name.to_owned(), value.to_owned())].into(),
+            ..Context::default()
+        };
+        let now = with(PROCESSOR, "aarch64");
+        let from_x86 = with(PROCESSOR, "x86_64");
         assert_eq!(now.other_processor(&from_x86), Some("x86_64"));
         assert!(!now.has_own_changes(&from_x86));
         assert_eq!(now.other_processor(&now), None);
 
         // Of the cases of earlier releases, only those with programs tell.
-        assert_eq!(now.other_processor(&inputs(&[("/bin/sh", "1")])), Some("x86_64"));
+        assert_eq!(now.other_processor(&with("/bin/sh", "1")), Some("x86_64"));
         assert_eq!(now.other_processor(&inputs(&[])), None);
     }
 }
