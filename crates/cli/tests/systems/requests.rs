@@ -66,23 +66,23 @@ fn each_kind_of_fault_finds_its_bug_and_the_correct_shop_holds() {
         shop(bug, faults, REQUESTS).expect("test --no-shrink", 1, &words);
     }
     let correct = shop("", "crash,power_loss,pause,reset,client_crash", REQUESTS);
-    correct.expect("test --seeds 24", 0, &["all 10 single-fault cases"]);
+    correct.expect("test --seeds 24", 0, &["all 11 single-fault cases"]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn shards_and_threads_divide_one_sweep() {
     let project = shop("", "crash,pause,reset", REQUESTS);
-    project.expect("test --seeds 6", 0, &["4 of 10 single-fault cases", "`--seeds 14`"]);
-    let whole = &json(&project.run("test --seeds 14 --jobs 2 --json").exits(0))[0];
+    project.expect("test --seeds 6", 0, &["4 of 11 single-fault cases", "`--seeds 16`"]);
+    let whole = &json(&project.run("test --seeds 16 --jobs 2 --json").exits(0))[0];
     for shard in 1..=2 {
         project.expect(
-            &format!("test --seeds 14 --shard {shard}/2 --out target/{shard}.json"),
+            &format!("test --seeds 16 --shard {shard}/2 --out target/{shard}.json"),
             0,
             &[],
         );
     }
-    project.expect("merge target/1.json target/2.json", 0, &["all 10 single-fault cases"]);
+    project.expect("merge target/1.json target/2.json", 0, &["all 11 single-fault cases"]);
     let merged = &json(&project.run("merge target/1.json target/2.json --json").exits(0))[0];
     assert!(whole["digest"].is_string() && whole["digest"] == merged["digest"]);
 }
