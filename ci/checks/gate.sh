@@ -136,8 +136,8 @@ check_seccomp() {
   cargo build --bin tribunal
   local tribunal=$target/debug/tribunal
   "$tribunal" init --programs "$work/own"
-  finds "${filtered[@]}" "$tribunal" test "$work/own" --repros "$work/repros"
-  "$tribunal" replay "$work"/repros/*/*.toml >"$work/report" || true
+  finds "${filtered[@]}" "$tribunal" test "$work/own" --repros "$work/own/tests/repros"
+  "$tribunal" replay "$work"/own/tests/repros/*/*.toml >"$work/report" || true
   if ! grep -q reproduces "$work/report" || grep -q 'a different run' "$work/report"; then
     fail "the traps give different runs: $(<"$work/report")"
   fi
