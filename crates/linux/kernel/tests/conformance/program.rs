@@ -90,7 +90,8 @@ pub fn simulate<T: Send + 'static>(
     harness: impl FnOnce(Id, &Path) -> T + Send,
 ) -> Option<T> {
     kernel::programs_are_supported().ok()?;
-    let (command, deadline) = (command(), config.deadline.or(Some(Duration::from_secs(120))));
+    let command = command();
+    let deadline = config.deadline.or(Some(Duration::from_secs(120)));
     let seen = kernel::simulate(Config { deadline, ..config }, || {
         let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
         let home = control::disk(machine);

@@ -57,7 +57,8 @@ pub(super) fn spawn(mut command: Command) -> io::Result<i32> {
 /// Schedules a process like this thread, which makes the switches between the two cheap.
 fn share_core(id: i32) {
     let mut cores = [0_u64; 16];
-    let (len, cores) = (size_of_val(&cores), cores.as_mut_ptr() as usize);
+    let len = size_of_val(&cores);
+    let cores = cores.as_mut_ptr() as usize;
     let priority = 0_i32;
 
     // SAFETY: the calls access only `cores` and `priority`, within their sizes. Failure is
@@ -66,7 +67,8 @@ fn share_core(id: i32) {
         raw::syscall(libc::SYS_sched_getaffinity, [0, len, cores, 0, 0, 0]);
         raw::syscall(libc::SYS_sched_setaffinity, [id as usize, len, cores, 0, 0, 0]);
 
-        let [policy, priority] = [libc::SCHED_BATCH as usize, &raw const priority as usize];
+        let policy = libc::SCHED_BATCH as usize;
+        let priority = &raw const priority as usize;
         raw::syscall(libc::SYS_sched_setscheduler, [id as usize, policy, priority, 0, 0, 0]);
     }
 }

@@ -40,7 +40,8 @@ impl Kernel {
     }
 
     fn enter_handler(&mut self, thread: ThreadId, info: Info) -> Result<(), Errno> {
-        let (memory, mask) = (self.programs.memory(thread), self.signals.mask(thread));
+        let memory = self.programs.memory(thread);
+        let mask = self.signals.mask(thread);
         let pid = self.programs.task(thread).pid;
         let action = self.programs.process(pid).action(info.signal);
         if action.has(libc::SA_RESETHAND) {
@@ -48,7 +49,8 @@ impl Kernel {
         }
 
         let task = self.programs.task(thread);
-        let (pointer, stack) = (task.registers.stack_pointer(), task.signal_stack);
+        let pointer = task.registers.stack_pointer();
+        let stack = task.signal_stack;
         let top = match action.has(libc::SA_ONSTACK) && stack.len > 0 && !stack.holds(pointer) {
             true => stack.start.offset(stack.len).0,
             false => pointer.0.wrapping_sub(cpu::RED_ZONE),

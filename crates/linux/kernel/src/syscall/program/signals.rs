@@ -31,7 +31,8 @@ pub(crate) fn sigreturn(call: &mut Call<'_>) -> SysResult {
 pub(crate) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResult {
     let new: Option<SignalStack> = call.memory.get_optional(new)?;
     let task = call.task();
-    let (previous, pointer) = (task.signal_stack, task.registers.stack_pointer());
+    let previous = task.signal_stack;
+    let pointer = task.registers.stack_pointer();
     task.signal_stack = match new {
         None => previous,
         Some(_) if previous.holds(pointer) => return fail(libc::EPERM),

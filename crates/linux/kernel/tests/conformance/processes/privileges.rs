@@ -53,7 +53,8 @@ fn privileged_calls_fail() {
 #[isolated::test]
 fn settings_are_read_back() {
     compare(|_| {
-        let (mut seen, mut clock) = (Vec::new(), zeroed::<libc::timex>());
+        let mut seen = Vec::new();
+        let mut clock = zeroed::<libc::timex>();
         let prctl = |option, a: usize, b: usize| c!(prctl(option, a, b, 0_usize, 0_usize));
         see!(seen, prctl(libc::PR_SET_KEEPCAPS, 1, 0), prctl(libc::PR_GET_KEEPCAPS, 0, 0));
         see!(seen, prctl(libc::PR_GET_SECUREBITS, 0, 0), prctl(libc::PR_SET_KEEPCAPS, 2, 0));

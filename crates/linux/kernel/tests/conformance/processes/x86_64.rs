@@ -9,7 +9,8 @@ use std::sync::Mutex;
 
 /// Loads from a bad address. Returns the load's register, and a vector register from before it.
 pub(super) fn fault() -> (u64, f64) {
-    let (mut value, mut vector) = (16, 1.5);
+    let mut value = 16;
+    let mut vector = 1.5;
     // SAFETY: the load faults. The handler skips its three bytes, or the process dies.
     unsafe { std::arch::asm!("mov rax, [rax]", inout("rax") value, inout("xmm5") vector) };
     (value, vector)
