@@ -312,20 +312,38 @@ compare_cluster() {
   pair 'four minutes of etcd' target/release/tribunal test cluster --seeds 4 --jobs 1
 }
 
-# Usage: ci/check compare COMMIT [first-run | service | release | cluster]...
+# Installs the program from this clone's registry, which `compare_install` has made.
+install_staged() {
+  cargo install --index "file://$PWD.registry/index" --locked --root . tribunal-cli
+}
+
+# Compares an install from the packages that a release publishes, and the installed program's speed.
+compare_install() {
+  # shellcheck source=/dev/null
+  source ci/checks/release.sh
+  local side
+  for side in old new; do
+    (cd "$work/$side" && make_registry "$PWD.registry") >&2
+  done
+  pair 'cargo install' install_staged
+  pair 'its search of the catalog' bin/tribunal
+}
+
+# Usage: ci/check compare COMMIT [first-run | service | release | install | cluster]...
 # Compares HEAD with an earlier commit, in CPU seconds of one paired run. By default it runs all parts:
 #
 #   first-run  the tour, and then `cargo test`
 #   service    the build of the README's service test
 #   release    the release build, and a fixed number of random cases
+#   install    an install from the staged packages, and its search of the catalog
 #   cluster    three members of Debian's etcd, which get a write every ten seconds
 check_compare() {
-  local usage='usage: ci/check compare COMMIT [first-run | service | release | cluster]...'
+  local usage='usage: ci/check compare COMMIT [first-run | service | release | install | cluster]...'
   local parts=("${@:2}") part
   [ $# -gt 0 ] || fail "$usage" 64
-  [ $# -gt 1 ] || parts=(first-run service release cluster)
+  [ $# -gt 1 ] || parts=(first-run service release install cluster)
   for part in "${parts[@]}"; do
-    [[ $part =~ ^(first-run|service|release|cluster)$ ]] || fail "$usage" 64
+    [[ $part =~ ^(first-run|service|release|install|cluster)$ ]] || fail "$usage" 64
   done
 
   need jq python3
@@ -333,7 +351,7 @@ check_compare() {
     provision apt-get install curl etcd-server
     need curl etcd
   fi
-  export -f readme_test readme_tour
+  export -f install_staged readme_test readme_tour
   # An earlier commit may fail on shared inputs that were added since, so neither side reads them.
   unset CARGO_TARGET_DIR TRIBUNAL_SHARED
   for side in "old:$1" new:HEAD; do

@@ -41,8 +41,9 @@ check_stage() {
     fi
   done
 
-  # A program that is installed from a registry is built with its package's profile.
-  sed -n '/^\[profile\.release\]$/,/^$/p' Cargo.toml >> crates/cli/Cargo.toml
+  # A program that is installed from a registry is built with its package's profile, not with the
+  # workspace's. Without the table of packages, cargo would optimize every crate fully.
+  sed -nE '/^\[profile\.release(\.package)?\]$/,/^$/p' Cargo.toml >> crates/cli/Cargo.toml
 
   # Cargo leaves out folders that have their own Cargo.toml, so the templates are copied as .txt.
   for example in templates/own-{programs,protocol,service,store} workflows; do
@@ -80,6 +81,32 @@ tests_a_system() (
   finds env PATH=/usr/bin:/bin "$1" test system
 )
 
+# Stages the current directory's commit, and puts its crates in a local registry that stands in for
+# crates.io. The new directory $1 gets the staged sources in `stage`, and the index in `index`.
+make_registry() (
+  local index=$1/index stage=$1/stage packed=$1/packed crates
+  commit() {
+    git -C "$index" add --all
+    git -C "$index" -c user.name=ci -c user.email=ci@localhost commit --quiet --message "$1"
+  }
+  git init --quiet "$index"
+  printf '{"dl": "%s/package/{crate}-{version}.crate", "api": "%s"}' "file://$packed" "file://$1/api" \
+    >"$index/config.json"
+  commit "No crate yet"
+
+  ci/check stage "$stage" local
+  mkdir "$stage/.cargo"
+  printf '[registries.local]\nindex = "file://%s"\n' "$index" >"$stage/.cargo/config.toml"
+  CARGO_REGISTRIES_LOCAL_TOKEN=unused ci/check publish "$stage" local --dry-run --no-verify
+
+  cd "$stage"
+  mapfile -t crates < <(crate_names)
+  cargo package --quiet --no-verify --allow-dirty --registry local --target-dir "$packed" \
+    "${crates[@]/#/--package=}"
+  cp -r "$packed/package/tmp-registry/index/tr" "$index"
+  commit "Every crate"
+)
+
 check_installs() {
   export XDG_CACHE_HOME=$work/cache CARGO_TARGET_DIR=$target/packages
   # This tests packaging, not speed.
@@ -99,32 +126,13 @@ check_installs() {
   add_program_trial "$work/from-git"
   (cd "$work/from-git" && cargo test)
 
-  # The same goes for a program installed from a registry. A local registry stands in for crates.io,
-  # with the crates and the index that `cargo package` writes.
-  index=$work/index
-  commit() {
-    git -C "$index" add --all
-    git -C "$index" -c user.name=ci -c user.email=ci@localhost commit --quiet --message "$1"
-  }
-  git init --quiet "$index"
-  printf '{"dl": "%s/package/{crate}-{version}.crate", "api": "%s"}' "file://$work/"{packed,api} \
-    >"$index/config.json"
-  commit "No crate yet"
-  ci/check stage "$work/stage" local
-  mkdir "$work/stage/.cargo"
-  printf '[registries.local]\nindex = "file://%s"\n' "$index" > "$work/stage/.cargo/config.toml"
-  CARGO_REGISTRIES_LOCAL_TOKEN=unused ci/check publish "$work/stage" local --dry-run --no-verify
-  (
-    cd "$work/stage"
-    mapfile -t crates < <(crate_names)
-    cargo package --quiet --no-verify --allow-dirty --registry local --target-dir "$work/packed" \
-      "${crates[@]/#/--package=}"
-  )
-  cp -r "$work/packed/package/tmp-registry/index/tr" "$index"
-  commit "Every crate"
-  ci/check publish "$work/stage" local | grep '^0 crates'
-  rm -rf "$work/stage"
-  cargo install --index "file://$index" --locked --root "$work/published" tribunal-cli
+  # The same goes for a program installed from a registry.
+  make_registry "$work/registry"
+  ci/check publish "$work/registry/stage" local | grep '^0 crates'
+  rm -rf "$work/registry/stage"
+  cargo install --index "file://$work/registry/index" --locked --root "$work/published" tribunal-cli \
+    2>&1 | tee "$work/log"
+  if grep 'profile package spec' "$work/log"; then fail 'the staged profile names an unknown crate'; fi
   published=$work/published/bin/tribunal
   tests_a_system "$published"
   "$published" explore bank --engine madsim --seeds 100
