@@ -12,6 +12,8 @@ use std::process::{Child, Command, Stdio};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tribunal");
 const REPRO: &str = "tests/repros/mutants/two_phase_commit/send_before_force/c5538e8b.toml";
+/// The case that the README replays in a clone.
+const PAYMENT: &str = "tests/repros/naive/idempotency_check_then_act/b9a4f0c3.toml";
 
 /// The commands that `--help` lists.
 fn verbs() -> Vec<String> {
@@ -157,6 +159,7 @@ impl Reader {
             ("Cargo.toml", "[package]\nname = \"reader\"\nedition = \"2024\"\n[workspace]\n"),
             ("src/lib.rs", ""),
             (REPRO, &fs::read_to_string(root().join(REPRO)).expect("the saved case")),
+            (PAYMENT, &fs::read_to_string(root().join(PAYMENT)).expect("the saved case")),
         ] {
             let file = self.dir.join(name);
             fs::create_dir_all(file.parent().expect("a directory")).expect("a directory of ours");
