@@ -34,6 +34,8 @@ jobs:
   # What cannot run on a platform is listed as ignored, so all other tests must pass.
   test:
     name: test on ${{ matrix.runner }}
+    # A release does not wait for these hosts. It has no binary for macOS, and tests its own for arm64.
+    if: github.ref_type != 'tag'
     strategy:
       fail-fast: false
       matrix:
