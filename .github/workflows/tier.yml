@@ -63,5 +63,5 @@ jobs:
           # GitHub drops a cache that is unused for a week.
           cache: ${{ inputs.tier == 'nightly' && matrix.check || '' }}
           # These need Debian 12's packages, or privileges to build images or to run an engine.
-          debian: ${{ contains(fromJSON('["arm64", "clusters", "compose", "docker", "images", "libraries", "s3", "syscalls"]'), matrix.check) }}
+          debian: ${{ contains(fromJSON('["arm64", "clusters", "compose", "docker", "images", "libraries", "s3", "syscalls", "verdicts"]'), matrix.check) }}
           micromamba: ${{ contains(fromJSON('["compose", "docker", "known-bugs", "libraries", "recipes", "s3"]'), matrix.check) }}

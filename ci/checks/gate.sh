@@ -91,7 +91,8 @@ check_test() {
   cargo test --workspace
 
   # The ignored tests are slow, or need what `.ci/run` installs. It cannot grant the right to mount.
-  local skipped=('[unavailable')
+  # The check `verdicts` has those that are marked as nightly.
+  local skipped=('[unavailable' '[nightly')
   if ! unshare -mpf --mount-proc true 2>/dev/null; then
     skipped+=(processes::containers::)
     skip_part 'the comparisons with a real container need root, and the right to mount'
@@ -258,6 +259,8 @@ check_samples() {
     fail 'the tour does not share its build of these with the tests'
   fi
   step cargo run --bin tour
+  # The README's seed must still fail. Its test expects that, and so passes.
+  TRIBUNAL_SEED=0x2 cargo test --test readme -- --exact tickets_count_up --nocapture | grep VIOLATED
   # `cargo install` selects only `cli`, and may compile only one small crate differently.
   features() { cargo tree "$@" --edges no-dev --prefix none --no-dedupe --format '{p} {f}' | sort -u; }
   features --workspace >"$work/workspace"

@@ -1,4 +1,11 @@
-# Checks of the workspace that need another build, or other tools, than the gate's.
+# Checks of the workspace that need another build, other tools or more time than the gate has.
+
+# Runs the systems of tests/systems/{verdicts,outages,clusters} that the gate leaves out.
+check_verdicts() {
+  provision apt-get install busybox-static curl nodejs openssl postgresql procps redis-server
+  need busybox openssl pgrep redis-server /usr/bin/{curl,node,python3} /usr/lib/postgresql
+  cargo test --workspace --test verdicts -- --ignored
+}
 
 # Runs every scenario on `madsim` and on `real`, and the same cases on all engines. `real` needs an
 # idle machine: under load its verdicts are unknown, which fails the check.

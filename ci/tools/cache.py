@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 # The caches of all jobs must fit into the 10 GB that GitHub gives a repository.
-MEGABYTES = 250
+MEGABYTES = 240
 # The fuzz targets are a workspace of their own.
 BUILDS = [Path("target"), Path("fuzz/target")]
 

@@ -67,7 +67,7 @@ fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     let trial = |(name, comments): (String, String)| {
         let file = file.to_owned();
         let trial = Trial::test(name, move || run(&file, &comments));
-        if is_quick { trial } else { ignored(trial, "slow") }
+        if is_quick { trial } else { ignored(trial, "nightly") }
     };
     fixed.chain([(name.to_owned(), text.clone())]).map(trial).collect()
 }
