@@ -3,14 +3,14 @@
 use crate::breakpoints::{Breakpoints, Place, Watched};
 use crate::id::{Id, PidNamespace};
 use crate::load::Load;
-use crate::os::child::Instruction;
 use crate::resources::Resources;
-use crate::stepping::{Stepped, Stepping};
+use crate::stepping::Stepped;
 use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use world::Clock;
+use world::parts::{Instruction, Stepping};
 
 /// A machine's initial uptime, in nanoseconds. It is large, so that a program can subtract a
 /// duration from `Instant::now()` without underflow.

@@ -6,10 +6,10 @@
 //!
 //! New cases have only [`Stops::Anywhere`]. The other rules replay cases that were saved unshrunk.
 
-use crate::os::child::Instruction;
 use node::Rng;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use world::parts::{Instruction, Stepping, Stops};
 
 /// The most steps of one stretch.
 pub(crate) const LONGEST_STRETCH: u32 = 10_000;
@@ -18,45 +18,6 @@ const MAX_STOPS: u32 = 100;
 const MAX_TIME: Duration = Duration::from_millis(200);
 /// The last atomic instruction of a stretch that can have a stop.
 const MAX_ATOMICS: u32 = 100;
-
-/// The random preemptions of a machine's threads between two instructions.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Stepping {
-    /// Makes the choices differ from those of another run with the same seed.
-    pub seed: u32,
-    /// The most steps of the machine in a run.
-    pub budget: u32,
-    /// Whether threads that have started another are left alone. They often only wait for those.
-    pub only_workers: bool,
-    /// Whether the first thread belongs to a test's harness. It is then no rival, and never stops.
-    pub spares_first: bool,
-    /// One in this many stretches is stepped, of those in which another thread could run. The
-    /// larger this is, the longer the budget lasts.
-    pub stretch_one_in: u32,
-    /// Where a stepped thread stops.
-    pub stops: Stops,
-    /// How long each stop lasts.
-    pub delay: Duration,
-}
-
-/// A rule for the stops within a stretch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Stops {
-    /// Before each atomic instruction, unless another thread has passed it more often. A thread
-    /// that is behind thus catches up, and two with the same code enter each window together. On
-    /// its way to the other, it may pass this many of its own, as after a wait for a lock.
-    InStep(u32),
-    /// Before one in this many atomic instructions. Threads drift past each other, which also
-    /// aligns the windows of different code.
-    Atomics(u32),
-    /// Before one of the first so many atomic instructions, and nowhere else. An earlier stop would
-    /// often let the rival finish before the window opens, as when it steals a task.
-    Once(u32),
-    /// After one in this many instructions of any kind.
-    Anywhere(u32),
-    /// Only before the machine's stepped atomic instruction with this number, from 1.
-    Only(u32),
-}
 
 /// Identifies an atomic instruction together with its callers, alike in all threads. Unoptimized
 /// code has only one instruction for all its locks, but reaches it at different depths.
@@ -116,6 +77,13 @@ impl Stepped {
         }
     }
 
+    /// Returns the steps that the machine has left.
+    pub(crate) fn steps_left(&self, stepping: Stepping) -> u32 {
+        let max_stops = if matches!(stepping.stops, Stops::Only(_)) { 1 } else { MAX_STOPS };
+        let may_stop = self.stops < max_stops && stepping.delay() * (self.stops + 1) <= MAX_TIME;
+        if may_stop { stepping.budget.saturating_sub(self.steps) } else { 0 }
+    }
+
     /// Notes that a thread runs on.
     pub(crate) fn leave(&mut self, visits: &mut Visits) {
         let Some(site) = visits.current.take() else { return };
@@ -134,37 +102,26 @@ impl Site {
     }
 }
 
-impl Stepping {
-    /// Returns the steps that a machine has left.
-    pub(crate) fn steps_left(self, done: &Stepped) -> u32 {
-        let max_stops = if matches!(self.stops, Stops::Only(_)) { 1 } else { MAX_STOPS };
-        let may_stop = done.stops < max_stops && self.delay * (done.stops + 1) <= MAX_TIME;
-        if may_stop { self.budget.saturating_sub(done.steps) } else { 0 }
-    }
-}
-
-impl Stops {
-    /// Draws the places in a stretch at which a thread may stop.
-    pub(crate) fn draw(self, rng: &mut Rng) -> Vec<Instruction> {
-        let (one_in, last) = match self {
-            Self::InStep(_) | Self::Only(_) => (1, MAX_ATOMICS),
-            Self::Atomics(one_in) => (one_in, MAX_ATOMICS),
-            Self::Anywhere(one_in) => (one_in, LONGEST_STRETCH),
-            Self::Once(last) => {
-                let number = 1 + rng.below(last.max(1).into()) as u32;
-                return vec![Instruction { atomic: Some(number), ..Instruction::default() }];
-            }
-        };
-
-        let mut stops = Vec::new();
-        let mut count = 0;
-        loop {
-            count += 1 + rng.below(2 * u64::from(one_in.clamp(1, last)) - 1) as u32;
-            stops.push(match self {
-                _ if count > last => return stops,
-                Self::Anywhere(_) => Instruction { steps: count, ..Instruction::default() },
-                _ => Instruction { atomic: Some(count), ..Instruction::default() },
-            });
+/// Draws the places in a stretch at which a thread may stop.
+pub(crate) fn draw_stops(rule: Stops, rng: &mut Rng) -> Vec<Instruction> {
+    let (one_in, last) = match rule {
+        Stops::InStep(_) | Stops::Only(_) => (1, MAX_ATOMICS),
+        Stops::Atomics(one_in) => (one_in, MAX_ATOMICS),
+        Stops::Anywhere(one_in) => (one_in, LONGEST_STRETCH),
+        Stops::Once(last) => {
+            let number = 1 + rng.below(last.max(1).into()) as u32;
+            return vec![Instruction { atomic: Some(number), ..Instruction::default() }];
         }
+    };
+
+    let mut stops = Vec::new();
+    let mut count = 0;
+    loop {
+        count += 1 + rng.below(2 * u64::from(one_in.clamp(1, last)) - 1) as u32;
+        stops.push(match rule {
+            _ if count > last => return stops,
+            Stops::Anywhere(_) => Instruction { steps: count, ..Instruction::default() },
+            _ => Instruction { atomic: Some(count), ..Instruction::default() },
+        });
     }
 }

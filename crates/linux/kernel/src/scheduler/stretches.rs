@@ -6,11 +6,12 @@
 
 use crate::id::ThreadId;
 use crate::machine::Point;
-use crate::os::child::{Instruction, Stretch};
+use crate::os::child::Stretch;
 use crate::state::Kernel;
-use crate::stepping::{LONGEST_STRETCH, Site, Stepping};
+use crate::stepping::{self, LONGEST_STRETCH, Site};
 use node::{Rng, mix};
 use std::time::Duration;
+use world::parts::{Instruction, Stepping};
 
 /// How far a listed stop is looked for. The code may have grown since its case was saved.
 const LONGEST_LISTED: u32 = 4 * LONGEST_STRETCH;
@@ -24,7 +25,7 @@ impl Kernel {
         let machine = &self.machines[scheduled.machine.0];
         let call = scheduled.calls;
         let stepping = machine.schedule.stepping;
-        let steps_left = stepping.map(|stepping| stepping.steps_left(&machine.stepped));
+        let steps_left = stepping.map(|stepping| machine.stepped.steps_left(stepping));
 
         if scheduled.stretch_call.replace(call) != Some(call) {
             let (stops, limit) = match stepping {
@@ -70,7 +71,7 @@ impl Kernel {
         let listed = self.listed_stops(thread).find(|(own, _)| is_stop(*own));
 
         // The schedule may have ended since the stretch began.
-        let delay = machine.schedule.stepping.map(|stepping| stepping.delay);
+        let delay = machine.schedule.stepping.map(Stepping::delay);
         let Some(delay) = delay.or(listed.map(|(_, delay)| delay)) else { return false };
         self.machines[scheduled.machine.0].stepped.stops += 1;
 
@@ -95,11 +96,11 @@ impl Kernel {
         let key = mix(machine.key(self.config.seed), stepping.seed.into());
         let mut rng = Rng::at(key, [scheduled.ordinal.into(), scheduled.calls.into()]);
 
-        let is_stepped = stepping.steps_left(&machine.stepped) > 0
+        let is_stepped = machine.stepped.steps_left(stepping) > 0
             && !(stepping.only_workers && scheduled.children > 0)
             && !(stepping.spares_first && scheduled.ordinal == 0)
             && rng.below(stepping.stretch_one_in.max(1).into()) == 0
-            && self.has_rival(thread, stepping.spares_first, stepping.delay);
-        if is_stepped { stepping.stops.draw(&mut rng) } else { Vec::new() }
+            && self.has_rival(thread, stepping.spares_first, stepping.delay());
+        if is_stepped { stepping::draw_stops(stepping.stops, &mut rng) } else { Vec::new() }
     }
 }

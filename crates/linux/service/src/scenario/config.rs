@@ -6,8 +6,8 @@ mod races;
 mod saved;
 mod settings;
 
-pub(crate) use preemption::{Access, Instruction, Place, Preemption, Surroundings};
-pub(crate) use races::{Breakpoints, Picker, Stepping, Stops};
+pub(crate) use preemption::{Access, Place, Preemption, Surroundings};
+pub(crate) use races::{Breakpoints, Picker};
 pub(crate) use settings::{
     Rule, Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
 };
@@ -19,7 +19,7 @@ use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
 use settings::SavedSettings;
 use std::collections::BTreeMap;
-use world::parts::{DiskModel, IoError, Syscall};
+use world::parts::{DiskModel, IoError, Stepping, Syscall};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"machines");

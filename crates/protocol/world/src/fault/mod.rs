@@ -8,6 +8,7 @@ pub(crate) mod kind;
 mod place;
 pub(crate) mod service;
 pub(crate) mod set;
+pub(crate) mod stepping;
 pub(crate) mod syscall;
 pub(crate) mod table;
 

@@ -20,7 +20,7 @@ pub(super) use spins::{SPIN_CHECK_INTERVAL, check_for_spinning};
 use super::threads::{InKernel, Locked, current};
 use super::{drops, stacks};
 use crate::machine::Point;
-use crate::os::child::{Instruction, Opcode};
+use crate::os::child::Opcode;
 use crate::os::memory::CheckedMemory;
 use crate::os::{raw, x86};
 use libc::{REG_EFL, REG_RIP, REG_RSP, c_int, c_void, siginfo_t, ucontext_t};
@@ -28,6 +28,7 @@ use std::cell::Cell;
 use std::hint::black_box;
 use std::ops::Range;
 use std::sync::OnceLock;
+use world::parts::Instruction;
 
 const TRAP_FLAG: i64 = 1 << 8;
 /// A longer visit to a library, such as a large `memcpy` or a panic's unwinding, ends the stretch.

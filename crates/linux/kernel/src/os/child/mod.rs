@@ -18,7 +18,6 @@ mod stretch;
 pub(crate) use cpu::*;
 pub(crate) use frozen::Frozen;
 pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
-pub use stretch::Instruction;
 pub(crate) use stretch::Stretch;
 
 use super::files::MemoryFile;
@@ -37,6 +36,7 @@ use std::ptr::{null_mut, without_provenance_mut};
 use std::sync::atomic::AtomicI32;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use world::parts::Instruction;
 
 static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 

@@ -4,17 +4,7 @@
 //! from that call, so they have the same numbers in each run. A step takes about 10 µs, and changes
 //! nothing that the program can see.
 
-/// A place between two instructions of a thread, counted from its last system call.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Instruction {
-    /// The number of instructions before it.
-    pub steps: u32,
-    /// If set, it is instead the place before the atomic instruction with this number, from 1.
-    /// That number survives most changes to the code.
-    pub atomic: Option<u32>,
-    /// The address of the next instruction when it was last reached. It does not choose the place.
-    pub address: u64,
-}
+use world::parts::Instruction;
 
 /// How far a thread has got in a stretch, and where it will stop.
 #[derive(Default)]

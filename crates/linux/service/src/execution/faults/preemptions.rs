@@ -137,7 +137,7 @@ impl State {
             is_slow,
             is_busy: choices.busy && client.is_none() && !self.faults.are_over(),
             load,
-            stepping: stepping.map(Into::into),
+            stepping,
             breakpoints,
             preemptions: own.map(Into::into).collect(),
         }

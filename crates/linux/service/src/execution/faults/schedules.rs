@@ -1,6 +1,6 @@
 //! Converts preemptions between a case's types, which are saved, and the kernel's, which are not.
 
-use crate::scenario::config::{Access, Instruction, Picker, Place, Preemption, Stepping, Stops};
+use crate::scenario::config::{Access, Picker, Place, Preemption};
 use kernel::{CallNumber, Point};
 use std::time::Duration;
 
@@ -9,9 +9,7 @@ impl From<&Preemption> for kernel::Preemption {
         let call = CallNumber { children: own.children, calls: own.call };
         let point = match (&own.atomic, own.instruction) {
             (Some(place), _) => Point::Site(place.into()),
-            (None, Some(Instruction { steps, atomic, address })) => {
-                Point::Instruction(call, kernel::Instruction { steps, atomic, address })
-            }
+            (None, Some(instruction)) => Point::Instruction(call, instruction),
             (None, None) => Point::Call(call),
         };
         Self {
@@ -38,9 +36,7 @@ impl From<&kernel::Preemption> for Preemption {
         let (call, instruction) = match theirs.point {
             Point::Site(ref place) => return Self { atomic: Some(place.clone().into()), ..common },
             Point::Call(call) => (call, None),
-            Point::Instruction(call, kernel::Instruction { steps, atomic, address }) => {
-                (call, Some(Instruction { steps, atomic, address }))
-            }
+            Point::Instruction(call, instruction) => (call, Some(instruction)),
         };
         Self { children: call.children, call: call.calls, instruction, ..common }
     }
@@ -78,26 +74,6 @@ impl From<Picker> for kernel::Picker {
                 draws_rounds,
                 delay: Duration::from_micros(delay_us.into()),
             },
-        }
-    }
-}
-
-impl From<Stepping> for kernel::Stepping {
-    fn from(own: Stepping) -> Self {
-        Self {
-            seed: own.seed,
-            budget: own.budget,
-            only_workers: own.only_workers,
-            spares_first: own.spares_first,
-            stretch_one_in: own.stretch_one_in,
-            stops: match own.stops {
-                Stops::InStep(detours) => kernel::Stops::InStep(detours),
-                Stops::Atomics(one_in) => kernel::Stops::Atomics(one_in),
-                Stops::Once(last) => kernel::Stops::Once(last),
-                Stops::Anywhere(one_in) => kernel::Stops::Anywhere(one_in),
-                Stops::Only(number) => kernel::Stops::Only(number),
-            },
-            delay: Duration::from_micros(own.delay_us.into()),
         }
     }
 }

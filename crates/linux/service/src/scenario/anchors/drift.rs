@@ -1,12 +1,13 @@
 //! Tells whether the faults of a saved case still strike where they did.
 
 use super::{Anchor, Timeline};
-use crate::scenario::config::{Instruction, Preemption, Rule, Settings};
+use crate::scenario::config::{Preemption, Rule, Settings};
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, anchors};
 use explorer::engine::Traced;
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
+use world::parts::Instruction;
 use world::{Edge, Origin, Place};
 
 /// The most events that a description of drift lists.

@@ -3,6 +3,7 @@
 use super::is_default;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use world::parts::Instruction;
 
 /// A preemption of a thread: at one of its system calls, after an instruction that follows one, or
 /// at an access to an atomic.
@@ -35,16 +36,6 @@ pub(crate) struct Preemption {
     /// The thread that runs next, if that is ready.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) successor: Option<u32>,
-}
-
-/// See [`kernel::Instruction`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Instruction {
-    pub(crate) steps: u32,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) atomic: Option<u32>,
-    pub(crate) address: u64,
 }
 
 /// See [`kernel::Place`].

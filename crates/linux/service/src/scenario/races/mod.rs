@@ -9,11 +9,12 @@ mod plan;
 pub(super) use neighbors::{has_preemptions, neighbors};
 pub(crate) use plan::{Coverage, Plan, Survey, run_seed};
 
-use super::config::{Breakpoints, Choices, Picker, Settings, Stepping, Stops};
+use super::config::{Breakpoints, Choices, Picker, Settings};
 use super::{Service, ServiceCase, variations};
 use crate::kinds::pick;
 use node::{Rng, mix};
 use world::FaultKind;
+use world::parts::{Stepping, Stops};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"stepping");

@@ -5,11 +5,12 @@
 
 use super::{KEY, LONG_DELAY_US, SPARSE, USUAL_DELAY_US, add_breakpoints, add_stepping};
 use crate::kinds::pick;
-use crate::scenario::config::{Choices, Config, Preemption, Stops};
+use crate::scenario::config::{Choices, Config, Preemption};
 use crate::scenario::{Service, ServiceCase};
 use explorer::subject::MAX_NEIGHBORS;
 use node::{Rng, mix};
 use world::Seed;
+use world::parts::Stops;
 
 /// A variant, with a description of its change.
 type Neighbor = (String, ServiceCase);

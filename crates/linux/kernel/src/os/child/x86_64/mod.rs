@@ -8,7 +8,7 @@ mod steps;
 pub(crate) use opcode::Opcode;
 
 use super::protocol::SHARED;
-use super::{Context, Instruction, Interruption, Stretch, Thread, Trap};
+use super::{Context, Interruption, Stretch, Thread, Trap};
 use crate::errno::SysResult;
 use spin::Watch;
 use steps::Outcome;

@@ -1,11 +1,12 @@
 //! Single-steps a thread through its [`Stretch`], up to its next stop.
 
 use super::spin::{Stopped, Watch};
-use super::{Context, Instruction, Opcode, Stretch, Thread};
+use super::{Context, Opcode, Stretch, Thread};
 use crate::errno::SysResult;
 use crate::os::symbols::Stack;
 use crate::os::x86::{self, RBP, RCX, RIP, RSP};
 use std::sync::atomic::Ordering::Relaxed;
+use world::parts::Instruction;
 
 /// How stepping has ended.
 pub(super) enum Outcome {
