@@ -17,7 +17,7 @@ use crate::evidence::recovery::{Controls, Health, NAME};
 use crate::kinds::ALL_KINDS;
 use crate::options::ClientKind;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
-use crate::scenario::config::{Config, Settings};
+use crate::scenario::config::{Config, Rule, Settings};
 use crate::scenario::text::parse_case;
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{ServiceCase, faults, scenes, starts};
@@ -30,9 +30,6 @@ use world::{Call, FaultKind, Faults};
 /// The most controls to remember.
 const MAX_CONTROLS: usize = 1000;
 
-/// The first revision whose cases must recover even if their replies differ.
-const CHECKS_PAST_REPLIES: u32 = 2;
-
 impl Processes {
     /// Like [`Self::check_recovery`], but also checks a case in which only replies differ. A user
     /// may accept those, and a service that then stays down must still fail.
@@ -43,7 +40,7 @@ impl Processes {
         mut ran: Ran,
     ) -> Ran {
         let is_reply = ran.outcome.verdict.anomaly().map(Rank::of) == Some(Rank::Reply);
-        if !is_reply || Settings::of(&case.nodes).revision < CHECKS_PAST_REPLIES {
+        if !is_reply || !Settings::of(&case.nodes).follows(Rule::RecoveryPastReplies) {
             return self.check_recovery(request, ran);
         }
 

@@ -13,6 +13,7 @@ pub use credentials::mask_credentials;
 use crate::evidence::Fact;
 use crate::options::{self, Options};
 use crate::protocol::Ran;
+use crate::scenario::config::{Rule, Settings};
 use checkers::{Anomaly, Verdict};
 use credentials::credentials;
 use escapes::{Decoded, Reading, base64_forms};
@@ -38,8 +39,8 @@ const START_BITS: u32 = 18;
 pub(in crate::execution) static SECRETS: LazyLock<Secrets> =
     LazyLock::new(|| Secrets::new(&options::current()));
 
-/// Those that are masked in the labels of cases with the revisions 0 and 1. A saved fault finds its
-/// place by a label, so these must not change.
+/// Those that are masked in the labels of cases before [`Rule::MaskedDotenv`], and before
+/// [`Rule::MaskedLogins`]. A saved fault finds its place by a label, so these must not change.
 static OLDER: LazyLock<[Secrets; 2]> = LazyLock::new(|| {
     let Options { variables, secrets, hosts, .. } = options::current();
     [variables, &[variables, secrets].concat()]
@@ -223,13 +224,19 @@ impl Secrets {
         (count > 0 || options.requests.is_some()).then_some(|text| SECRETS.mask(text))
     }
 
-    /// Returns the mask for the labels of a case with this revision.
-    pub(in crate::execution) fn for_labels(options: &Options, revision: u32) -> fn(&mut String) {
-        match revision {
-            0 => |text| OLDER[0].mask_own(text),
-            1 => |text| OLDER[1].mask_own(text),
-            2 | 3 if !options.is_journey() => |text| SECRETS.mask_own(cut_login(text)),
-            _ => |text| SECRETS.mask(cut_login(text)),
+    /// Returns the mask for the labels of a case with these settings.
+    pub(in crate::execution) fn for_labels(
+        options: &Options,
+        settings: Settings,
+    ) -> fn(&mut String) {
+        if !settings.follows(Rule::MaskedDotenv) {
+            |text| OLDER[0].mask_own(text)
+        } else if !settings.follows(Rule::MaskedLogins) {
+            |text| OLDER[1].mask_own(text)
+        } else if !settings.follows(Rule::MaskedCredentials) && !options.is_journey() {
+            |text| SECRETS.mask_own(cut_login(text))
+        } else {
+            |text| SECRETS.mask(cut_login(text))
         }
     }
 

@@ -3,13 +3,15 @@
 
 mod preemption;
 mod races;
+mod rules;
 mod saved;
 mod settings;
 
 pub(crate) use preemption::{Access, Place, Preemption, Surroundings};
 pub(crate) use races::{Breakpoints, Picker};
+pub(crate) use rules::{REVISION, Rule};
 pub(crate) use settings::{
-    Rule, Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
+    Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
 };
 
 use super::anchors::Anchor;

@@ -168,8 +168,9 @@ impl Service {
     /// Gives a new case the settings that all cases of the test have.
     fn set_rules(&self, nodes: &mut [Config]) {
         Settings::update(nodes, |settings| {
-            (settings.revision, settings.exact_calls, settings.date) =
-                (Settings::REVISION, true, self.date);
+            settings.revision = config::REVISION;
+            settings.exact_calls = true;
+            settings.date = self.date;
             settings.name_server =
                 self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
             settings.pins_versions = self.faults.includes(ServiceKind::Upgrade);

@@ -9,7 +9,7 @@ use crate::engine::reruns::{case_as_run, idle};
 use crate::evidence::Fact;
 use crate::execution::mask_credentials;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
-use crate::scenario::config::Settings;
+use crate::scenario::config::{Rule, Settings};
 use crate::scenario::sweep::{self, Insight};
 use crate::scenario::text::parse_case;
 use crate::scenario::{Service, ServiceCase, scenes};
@@ -25,8 +25,6 @@ use std::sync::Arc;
 use world::Seed;
 use world::parts::nanos;
 
-/// The first revision whose cases report the failure of their patient run.
-const REPORTS_LATER: u32 = 2;
 /// The most patient runs to remember.
 const MAX_PATIENT_RUNS: usize = 8;
 
@@ -311,7 +309,7 @@ impl Processes {
         }
 
         // An older saved case has the digest and the signature of its first run.
-        if Settings::of(&case.nodes).revision < REPORTS_LATER {
+        if !Settings::of(&case.nodes).follows(Rule::PatientReports) {
             ruling.later = None;
         }
         let mut ran = self.check_recovery_past_replies(request, case, runs.into_reported(&ruling));

@@ -11,6 +11,7 @@ use super::{Driver, Turn};
 use crate::execution::secrets::{SECRETS, add_credential};
 use crate::execution::state::{SharedRun, State};
 use crate::protocol::Patience;
+use crate::scenario::config::Rule;
 use crate::scenario::sweep;
 use explorer::output::one_line;
 use history::requests::{Entry, Reply, Requests, Serial};
@@ -96,7 +97,7 @@ impl RequestsHandle<'_> {
     /// Returns whether the case was saved when a repeat still preceded the late reading, no link
     /// was repeated, and no session was renewed.
     pub fn has_old_ending(self) -> bool {
-        self.shared.state().settings().revision < 4
+        !self.shared.state().settings().follows(Rule::RepeatsAfterReading)
     }
 
     /// Returns whether the case is from the sweep.
@@ -126,7 +127,7 @@ impl RequestsHandle<'_> {
     /// Returns whether the case was saved before runs had late readings, emptied pools and kept
     /// the setup's writes whole. It must run as it did.
     pub fn is_old_case(self) -> bool {
-        self.shared.state().settings().revision < 2
+        !self.shared.state().settings().follows(Rule::LateReadings)
     }
 
     /// Returns whether a fault has taken effect. See [`Reply::follows_fault`].

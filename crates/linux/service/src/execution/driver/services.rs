@@ -10,6 +10,7 @@ use crate::evidence::recovery::LIMIT;
 use crate::execution::machines::readiness::ready_timeout;
 use crate::execution::state::SharedRun;
 use crate::lifecycle::{HealthTimes, Lifecycle, Rules, Status};
+use crate::scenario::config::Rule;
 use explorer::output::describe_output;
 use node::NodeId;
 use std::process::Command;
@@ -34,7 +35,7 @@ impl ServicesHandle<'_> {
     /// Returns whether services live as under Docker. In the cases of earlier releases, they have
     /// only the keys of a `tribunal.toml`.
     pub fn follows_docker(self) -> bool {
-        self.shared.state().settings().revision > 0
+        self.shared.state().settings().follows(Rule::DockerLifecycle)
     }
 
     /// Gives a machine's container a life cycle.

@@ -3,7 +3,7 @@
 use crate::evidence::Fact;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
-use crate::scenario::config::{Breakpoints, Choices, Preemption, Surroundings};
+use crate::scenario::config::{Breakpoints, Choices, Preemption, Rule, Surroundings};
 use crate::scenario::event::EventData;
 use crate::scenario::races::{self, Survey};
 use crate::scenario::solo_cases::USUAL_PREEMPTION;
@@ -113,7 +113,11 @@ impl State {
 
         // A request's command is not under test, so preempting it would only clutter the case.
         let is_command = client.is_some() && self.options.requests.is_some();
-        let one_in = if is_command && self.settings().revision >= 2 { 0 } else { one_in };
+        let one_in = if is_command && self.settings().follows(Rule::UnpreemptedCommands) {
+            0
+        } else {
+            one_in
+        };
 
         let spikes = choices.long_preemption_rarity.map(|rarity| Load::Spikes { rarity });
         let steady = choices.long_preemption_period.map(|period| Load::Steady { period });

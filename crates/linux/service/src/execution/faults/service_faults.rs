@@ -5,6 +5,7 @@ use crate::evidence::recovery::{Asked, RequiredCall, Response};
 use crate::execution::state::agenda::{Due, FIRST_STOP};
 use crate::execution::state::faults::{ServiceFaults, Started};
 use crate::execution::state::{SharedRun, State, ip};
+use crate::scenario::config::Rule;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};
 use crate::scenario::{anchors, roles};
@@ -328,7 +329,8 @@ impl State {
         let failure = failure
             .filter(|_| asked.iter().all(|exchange| exchange.response != Response::Answered));
         // With `available_during = "none"`, requests must be answered until the first fault.
-        let has_requests = self.options.requests.is_some() && self.settings().revision >= 2;
+        let has_requests =
+            self.options.requests.is_some() && self.settings().follows(Rule::AvailableRequests);
         let is_set = !self.options.available_during.is_empty();
         let is_checked = !required.is_empty() || has_requests && is_set;
         let Some(case) = self.case.as_ref().filter(|_| is_checked) else { return };

@@ -6,6 +6,7 @@ use crate::execution::state::SharedRun;
 use crate::execution::state::machine::{Code, Watcher};
 use crate::lifecycle::HealthTimes;
 use crate::options::Options;
+use crate::scenario::config::Rule;
 use checkers::Verdict;
 use explorer::output::{describe_output, quote};
 use kernel::control;
@@ -35,7 +36,8 @@ pub(in crate::execution) fn ready_timeout(options: &Options) -> Duration {
 impl SharedRun {
     /// Polls a condition until it is true.
     pub(in crate::execution) async fn poll(&self, is_done: impl Fn() -> bool) {
-        let (mut waited, slows_down) = (Duration::ZERO, self.state().settings().revision > 0);
+        let slows_down = self.state().settings().follows(Rule::SlowingPolls);
+        let mut waited = Duration::ZERO;
         while !is_done() {
             let interval =
                 if slows_down { POLL_INTERVAL.max(waited / POLL_DIVISOR) } else { POLL_INTERVAL };

@@ -33,7 +33,7 @@ pub(super) mod trace;
 
 use crate::evidence::Fact;
 use crate::options::Options;
-use crate::scenario::config::Settings;
+use crate::scenario::config::{REVISION, Rule, Settings};
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::vary::Varied;
@@ -384,7 +384,7 @@ impl State {
 
         // A serial run has only the first client, and a server may store its client's address.
         if self.options.requests.is_some()
-            && self.settings().revision >= 4
+            && self.settings().follows(Rule::SharedClientAddress)
             && let [first, others @ ..] = &self.clients.machines[..]
         {
             others.iter().for_each(|other| control::masquerade(*other, *first));
@@ -441,7 +441,7 @@ impl State {
 
     /// Returns the case's settings. The first run has those of the options.
     pub(super) fn settings(&self) -> Settings {
-        let (revision, name_server) = (Settings::REVISION, self.options.name_server);
+        let (revision, name_server) = (REVISION, self.options.name_server);
         let own = Settings { revision, name_server, ..Settings::default() };
         self.case.as_ref().map_or(own, |case| Settings::of(&case.nodes))
     }

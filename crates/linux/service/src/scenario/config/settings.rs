@@ -7,7 +7,7 @@
 //! settings in its first machine's [`Config`], some in `choices` and the rest in `case`. The case's
 //! *anchors*, which tie faults and calls to events, are there too. No other module knows that.
 
-use super::{Anchor, Config, Start, is_default};
+use super::{Anchor, Config, Rule, Start, is_default};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The settings of a case. The default is that of the oldest cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Settings {
-    /// The revision of the rules under which it was drawn.
+    /// The revision of the [rules](Rule) under which it was drawn.
     pub(crate) revision: u32,
     /// Whether calls start at their exact times. In older cases they wait for the next millisecond
     /// of their client's timer.
@@ -50,44 +50,6 @@ pub(crate) struct Settings {
     pub(crate) multi_thread: bool,
     /// Whether the time of a client's crash counts from its call's first send.
     pub(crate) hangs_up_early: bool,
-}
-
-/// A change in how cases run. Those that were saved before it keep the old behavior.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Rule {
-    /// A cluster's commands are sampled on every server, and an update with a new look is read
-    /// back. Before, there was one sample.
-    SamplesEveryServer,
-    /// A sleep gets its timer slack once. Before, consecutive ones got it up to 16 times.
-    SingleSlack,
-    /// Every kind of descriptor can be locked. Before, a test could assume an error for that.
-    LocksOnPipes,
-    /// Syncs and direct overwrites complete after `io_submit` has returned. Before, they blocked
-    /// it, and every write with `RWF_NOWAIT` failed.
-    QueuedAio,
-    /// `IOCB_CMD_POLL` and `/proc/sys/fs/aio-*` exist.
-    AioProbes,
-    /// A Rust test's digest has only the bytes of short messages. Before, it had their texts too.
-    DeferredTexts,
-    /// A Rust test's servers must answer again, and close the connections that clients have left.
-    FinalChecks,
-    /// A repeated string instruction is one step. Before, each of its rounds was.
-    WholeStrings,
-    /// A preemption that an edit has moved is searched for, and is no drift.
-    AnchoredPreemptions,
-    /// A system's machines get `TRIBUNAL_MEMBERS`, which moves their stacks.
-    MemberNames,
-}
-
-impl Rule {
-    fn first_revision(self) -> u32 {
-        match self {
-            Self::WholeStrings | Self::AnchoredPreemptions | Self::MemberNames => 7,
-            Self::FinalChecks => 6,
-            Self::SamplesEveryServer | Self::DeferredTexts => 5,
-            Self::SingleSlack | Self::LocksOnPipes | Self::QueuedAio | Self::AioProbes => 5,
-        }
-    }
 }
 
 /// The settings that a file has outside the first machine's choices.
@@ -126,14 +88,6 @@ pub(super) struct SavedSettings {
 }
 
 impl Settings {
-    /// The revision of new cases. Before 1, the labels of effects could contain a length byte or a
-    /// value from `.env`, and Compose services had no life cycle. Before 2, `[requests]` had no
-    /// late reading of the state, and a fixed number of attempts after the faults. Before 3,
-    /// the short sleeps of programs had no timer slack, and `io_setup` failed with `ENOSYS`. Before
-    /// 4, each client of `[requests]` had its own address, a request was repeated before the late
-    /// reading, and no read was an effect. Later changes are each a [`Rule`].
-    pub(crate) const REVISION: u32 = 7;
-
     /// Returns whether the case was drawn under a rule.
     pub(crate) fn follows(self, rule: Rule) -> bool {
         self.revision >= rule.first_revision()
