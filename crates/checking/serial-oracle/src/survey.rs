@@ -42,8 +42,10 @@ pub struct Survey {
     pub(crate) learned: Learned,
     /// The orders whose last request is worth a sweep.
     pub contexts: Vec<Vec<usize>>,
-    /// The lines that a passing test prints: the replies, the state and the masks.
+    /// The lines with the replies and the state, which a passing test can print.
     pub lines: Vec<String>,
+    /// Each kind of value that is not compared exactly, with its paths.
+    pub masks: Vec<String>,
     /// The warnings about requests and settings that have had no effect.
     pub warnings: Vec<String>,
     /// The entries of `mask` that leave something out in a journey's scene.
@@ -80,7 +82,7 @@ impl Survey {
     /// Returns its texts that quote the serial runs.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let reports = self.not_idempotent.values_mut().map(|anomaly| &mut anomaly.message);
-        self.lines.iter_mut().chain(&mut self.warnings).chain(reports)
+        self.lines.iter_mut().chain(&mut self.masks).chain(&mut self.warnings).chain(reports)
     }
 
     /// Returns the failure of a case that repeats a request which should be idempotent, but is not.
@@ -154,7 +156,7 @@ impl Oracle<'_> {
             let result = self.describe(&(self.runs)(position)?);
             survey.lines.push(format!("serial   {title}: {result}"));
         }
-        survey.lines.extend(self.list_masks(&seen)?);
+        survey.masks = self.list_masks(&seen)?;
         survey.warnings.extend(self.warn_of_unused_keys(&seen)?);
         if self.learned.contexts.iter().all(|context| context.is_canceled) {
             survey
@@ -355,16 +357,13 @@ impl Oracle<'_> {
             }
         }
 
-        if paths.is_empty() {
-            return Ok(vec!["masked   nothing".to_owned()]);
-        }
         let line = |(mask, paths): (&str, BTreeSet<String>)| {
             let mut shown: Vec<_> =
                 paths.iter().take(MAX_PATHS).map(|path| one_line(path)).collect();
             if paths.len() > MAX_PATHS {
                 shown.push(format!("and {} more", paths.len() - MAX_PATHS));
             }
-            format!("masked   {mask}: {}", shown.join(", "))
+            format!("{mask}: {}", shown.join(", "))
         };
         Ok(paths.into_iter().map(line).collect())
     }

@@ -43,8 +43,23 @@ fn a_pass_leaves_general_limits_to_its_json() {
 
     let brief = run_briefly(&project, "test").exits(0);
     assert_eq!(present(&["tried", "checked"], &brief), ["tried", "checked"]);
-    assert!(brief.out.contains("not in `faults`") && !brief.out.contains(LIMIT), "{}", brief.out);
+    assert!(!brief.out.contains(LIMIT), "{}", brief.out);
 
     let report = json(&run_briefly(&project, "test --json").exits(0)).remove(0);
     assert!(report["evidence"]["limits"].to_string().contains(LIMIT), "{report}");
+}
+
+#[test]
+fn a_pass_lists_the_kinds_that_are_off_only_on_request() {
+    const LIST: &str = "the kinds that are not in `faults`";
+    let project = Project::of_machines(IDLE, "checked", "");
+
+    let brief = run_briefly(&project, "test").exits(0);
+    assert!(!brief.out.contains(LIST), "{}", brief.out);
+
+    let verbose = run_briefly(&project, "test --verbose").exits(0);
+    assert!(verbose.out.contains(LIST), "{}", verbose.out);
+
+    let report = json(&run_briefly(&project, "test --json").exits(0)).remove(0);
+    assert!(report["evidence"]["limits"].to_string().contains(LIST), "{report}");
 }

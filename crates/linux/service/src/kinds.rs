@@ -1,6 +1,8 @@
 //! The kinds of faults that services have, and the names under which cases store them.
 
-use world::parts::{AnyKind, SERVICE_DEFAULT, SERVICE_KINDS, ServiceKind, parse_kinds};
+use world::parts::{
+    AnyKind, SERVICE_DEFAULT, SERVICE_KINDS, ServiceKind, fault_words, parse_kinds,
+};
 use world::{FaultKind, Faults};
 
 /// The engine's name in repros.
@@ -37,25 +39,29 @@ pub const DESTRUCTIVE: Faults =
     Faults::of(&[FaultKind::BitRot]).and(Faults::of_service(&[ServiceKind::Wipe]));
 
 /// The things that a service's trial never tests, as text for its report.
-pub const NOT_EXERCISED: [&str; 4] = [
-    "two threads at once: they switch at system calls, so races between instructions are missed",
-    "directory operations that reach the disk in any order: for those, set `posix = true`",
-    "a process's own statics: in-process nodes share them, also across a crash; `machine.run` \
-     does not",
-    "data corruption: connections deliver what was sent, and only `bit_rot` damages files",
-];
+pub const NOT_EXERCISED: [&str; 4] =
+    [UNTESTED_RACES, UNTESTED_DIRECTORY_ORDER, UNTESTED_STATICS, UNTESTED_CORRUPTION];
+
+pub(crate) const UNTESTED_RACES: &str =
+    "two threads at once: they switch at system calls, so races between instructions are missed";
+pub(crate) const UNTESTED_DIRECTORY_ORDER: &str =
+    "directory operations that reach the disk in any order: for those, set `posix = true`";
+pub(crate) const UNTESTED_STATICS: &str = "a process's own statics: in-process nodes share them, \
+    also across a crash; `machine.run` does not";
+pub(crate) const UNTESTED_CORRUPTION: &str =
+    "data corruption: connections deliver what was sent, and only `bit_rot` damages files";
 
 /// Parses a list such as `default,reset`. An empty list means `default`, and `none` no faults.
 ///
 /// # Errors
 /// If a kind is unknown or not available for services. The message lists the available ones.
 pub fn kinds(list: &str) -> Result<Faults, String> {
-    let there = ALL_KINDS.list(", ");
+    let available = fault_words(ALL_KINDS, ", ");
     let kinds = parse_kinds(list, SERVICE_DEFAULT)
-        .map_err(|name| format!("no fault kind {name:?}: services support {there}"))?;
+        .map_err(|name| format!("no fault kind {name:?}: services support {available}"))?;
     if let Some(name) = kinds.without(ALL_KINDS).all().next().map(AnyKind::name) {
         return Err(format!(
-            "fault kind {name:?} is not available for a service: choose from {there}"
+            "fault kind {name:?} is not available for a service: choose from {available}"
         ));
     }
     Ok(if kinds.is_empty() && list.trim() != "none" { SERVICE_DEFAULT } else { kinds })

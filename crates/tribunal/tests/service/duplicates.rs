@@ -115,7 +115,9 @@ fn requests_are_repeated_only_if_the_trial_says_so() {
     forget(&test);
     let (Ok(text) | Err(text)) = tribunal::service::tell(&test, |t| charged_once(t, false, true));
     assert!(text.contains("20 cases") && !text.contains("VIOLATED"), "{text}");
-    assert!(text.contains("not in `faults`: bit_rot, retry, duplicate_request"), "{text}");
+    let tried =
+        text.lines().find(|line| line.starts_with("  tried")).expect("the faults of the cases");
+    assert!(!tried.contains("retry") && !tried.contains("duplicate_request"), "{text}");
 }
 
 /// How each attempt at a request has ended so far.

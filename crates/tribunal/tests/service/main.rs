@@ -340,7 +340,7 @@ fn kinds_that_cannot_be_had_are_refused_by_name() {
     let test = named("service::kinds_that_cannot_be_had_are_refused_by_name");
     let text = failure(&Test { faults: "crash,reorder", ..test }, no_number_twice);
     assert!(text.contains("fault kind \"reorder\" is not available"), "{text}");
-    assert!(text.contains("choose from delay, loss, cut"), "{text}");
+    assert!(text.contains("choose from delay, loss, partition"), "{text}");
 }
 
 #[test]

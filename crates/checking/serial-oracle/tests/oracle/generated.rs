@@ -196,10 +196,9 @@ fn a_pass_lists_only_what_is_left_out() {
         r#"{"id": 1, "balance": 1500000000, "at": 0, "note": ""}"#,
         r#"{"id": 1, "balance": 1500000010, "at": $NOW, "note": "job $CODE1"}"#,
     ]);
-    let mut lines = system.survey().expect("a model").lines;
-    lines.retain(|line| line.starts_with("masked"));
+    let masks = system.survey().expect("a model").masks;
 
-    assert_eq!(lines, ["masked   <time>: state.at", "masked   <varies>: state.note (in part)"]);
+    assert_eq!(masks, ["<time>: state.at", "<varies>: state.note (in part)"]);
 }
 
 #[test]

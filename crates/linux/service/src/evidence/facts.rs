@@ -19,8 +19,12 @@ pub enum Fact {
     SlowRecovery,
     /// The case matched a serial run only after an extra wait.
     SlowState,
-    /// The lines that show the serial runs and their masks.
+    /// The lines that show the results of the serial runs.
     Serial(String),
+    /// The first serial runs have masked this kind of value, at the paths that follow it.
+    SerialMask(String),
+    /// The first serial runs have masked nothing.
+    NoSerialMask,
     /// Further serial runs have shown that this path varies.
     Masked(String),
     /// The case is from the sweep, and its fault has or has not struck.
@@ -291,6 +295,7 @@ impl Fact {
             | Duplicated(text)
             | Note(text)
             | Serial(text)
+            | SerialMask(text)
             | Masked(text)
             | UnfamiliarReply { example: text, .. }
             | FailedRequest { quote: text, .. }
@@ -303,6 +308,7 @@ impl Fact {
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery
+            | NoSerialMask
             | UnjudgedHistory
             | Effect
             | ScriptedFault

@@ -1,5 +1,6 @@
 //! The lines of a report about the settings that vary, and about invariants.
 
+use super::not_exercised;
 use crate::evidence::rules::Campaign;
 use crate::evidence::{Fact, Variation};
 use crate::scenario::vary::Varied;
@@ -88,6 +89,6 @@ impl Campaign<'_> {
         for (name, _) in self.compared().into_iter().filter(|(_, cases)| *cases == 0) {
             untested.push(format!("the invariant {name:?}: no call had another to compare with"));
         }
-        untested.into_iter().map(|what| format!("  not exercised   {what}"))
+        untested.into_iter().map(|what| not_exercised(&what))
     }
 }

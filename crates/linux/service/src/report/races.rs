@@ -1,9 +1,10 @@
 //! Says how far the search for races between system calls has come, and what it has left out.
 
+use super::not_exercised;
 use crate::evidence::Fact;
 use crate::evidence::rules::Campaign;
 use crate::execution;
-use crate::kinds::NOT_EXERCISED;
+use crate::kinds::UNTESTED_RACES;
 use crate::scenario::races::{Coverage, HITS};
 use explorer::story::plural;
 use serde_json::{Value, json};
@@ -23,8 +24,8 @@ impl Campaign<'_> {
     pub(crate) fn races(&self, plan: Option<Coverage>) -> Vec<String> {
         let mut lines = Vec::new();
         if let Some((cases, places)) = self.breakpoints() {
-            let (cases, places) =
-                (plural(cases as usize, "case"), plural(places as usize, "place"));
+            let cases = plural(cases as usize, "case");
+            let places = plural(places as usize, "place");
             let mut line = format!("  races    {cases} had breakpoints, at up to {places}");
             if let cut_short @ 1.. = self.totals.cases(&Fact::BreakpointsRanOut) {
                 line += &format!(" · {cut_short} used up their {HITS} hits, and then ran freely");
@@ -38,15 +39,14 @@ impl Campaign<'_> {
                 0 => String::new(),
                 cases => format!(", except by single steps in {}", plural(cases, "case")),
             };
-            lines.push(format!(
-                "  not exercised   races on plain memory or in interpreters{except}"
+            lines.push(not_exercised(&format!("races on plain memory or in interpreters{except}")));
+        }
+        if self.totals.has(&Fact::OpaqueCode) {
+            lines.push(not_exercised(
+                "races on the atomics of an executable that can get no breakpoints, as when it has \
+                 neither symbols nor unwind tables",
             ));
         }
-        lines.extend(self.totals.has(&Fact::OpaqueCode).then(|| {
-            "  not exercised   races on the atomics of an executable that can get no breakpoints, \
-             as when it has neither symbols nor unwind tables"
-                .to_owned()
-        }));
         lines
     }
 
@@ -69,14 +69,14 @@ impl Campaign<'_> {
     pub(super) fn stepping_gap(&self) -> Option<String> {
         let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
         let gap = execution::stepping_gap().filter(|_| is_wanted)?;
-        Some(format!("  not exercised   races between instructions: {gap}"))
+        Some(not_exercised(&format!("races between instructions: {gap}")))
     }
 
+    /// Describes the races that no case can have met.
     pub(super) fn untested_races(&self) -> &'static str {
-        let [between_instructions, ..] = NOT_EXERCISED;
         match self.totals.has(&Fact::Stepped) {
             true => "two threads at once: one runs at a time, so memory orderings have no effect",
-            false => between_instructions,
+            false => UNTESTED_RACES,
         }
     }
 }

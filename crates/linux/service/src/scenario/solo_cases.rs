@@ -9,7 +9,7 @@ use super::{Service, ServiceCase};
 use crate::kinds::pick;
 use node::{Rng, mix};
 use std::time::Duration;
-use world::parts::{SERVICE_DEFAULT, ServiceKind};
+use world::parts::{SERVICE_DEFAULT, ServiceKind, fault_words};
 use world::{FaultKind, Faults, Network};
 
 /// The name of the machine on which a solo test runs.
@@ -49,7 +49,7 @@ impl Service {
         if self.has_only_tester() && !others.is_empty() {
             return Err(format!(
                 "a test without machines can have only the faults pause and delay, not {}",
-                others.list(", ")
+                fault_words(others, ", ")
             ));
         }
         if self.faults.includes(ServiceKind::Replace) && !self.has_leaving_members() {

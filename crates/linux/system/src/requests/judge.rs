@@ -219,6 +219,8 @@ impl Judge for SerialJudge {
         ruling.facts.extend(masked);
         ruling.facts.extend(survey.warnings.iter().cloned().map(Fact::Warning));
         ruling.facts.push(Fact::Serial(survey.lines.join("\n")));
+        ruling.facts.extend(survey.masks.iter().cloned().map(Fact::SerialMask));
+        ruling.facts.extend(survey.masks.is_empty().then_some(Fact::NoSerialMask));
         Ok(ruling)
     }
 }

@@ -1,0 +1,145 @@
+//! The lines of a pass that say what its cases have checked, and what they have left unchecked.
+//!
+//! A case is *unchecked* if it has passed without a result that could have been wrong, as when no
+//! operation succeeded after its last fault.
+
+use crate::evidence::rules::Campaign;
+use crate::evidence::{Check, Count, Fact, Hit};
+use explorer::story::plural;
+use explorer::verbosity::details;
+use world::parts::fault_word;
+
+/// A kind of fault after which some cases have checked nothing.
+pub(super) struct UncheckedFault {
+    /// The kind's stored name.
+    pub(super) kind: &'static str,
+    pub(super) unchecked: Count,
+    /// The number of all cases that it has hit.
+    pub(super) cases: u64,
+}
+
+impl Campaign<'_> {
+    /// Returns report lines that say what the cases have checked, and what they have not.
+    pub(crate) fn checked(&self) -> Vec<String> {
+        let indent = |line: String| format!("  {line}");
+
+        let mut lines = Vec::from_iter(self.checks_line());
+        lines.extend(details(self.serial_results()).map(indent));
+        lines.extend(self.mask_lines().into_iter().map(indent));
+        lines.extend(details(self.late_line()));
+        lines.extend(self.failover_line());
+        lines.extend(self.cluster_lines());
+        lines.extend(self.uncounted_lines());
+        lines.extend(self.unfamiliar_line());
+        lines.extend(self.saga_line());
+        lines.extend(details(self.fault_period_line()));
+        lines.extend(self.unchecked_lines());
+
+        for (fact, count) in &self.totals.facts {
+            lines.extend(self.caveat_line(fact, count.cases));
+        }
+        if let Some(Count { cases, seed }) = self.totals.facts.get(&Fact::Undecided) {
+            let all = self.report.cases;
+            lines.push(format!("  unknown  {cases} of {all} cases, first seed {seed}"));
+        }
+        lines
+    }
+
+    /// Returns the number of cases with each kind of check.
+    pub(super) fn checks(&self) -> Vec<(&'static str, u64)> {
+        let totals = self.totals;
+        let judged = self.options.requests.map_or("the history", |_| "the replies and the state");
+        let mut checks = vec![
+            ("the test's own result", totals.checked_by(|check| *check == Check::End)),
+            ("responses", totals.checked_by(|check| *check == Check::Body)),
+            (judged, totals.checked_by(|check| *check == Check::History)),
+            ("assertions", totals.checked_by(|check| matches!(check, Check::Assertion(_)))),
+            ("exit statuses", totals.checked_by(|check| matches!(check, Check::Exit(_)))),
+            ("availability", totals.cases(&Fact::Available)),
+            ("only recovery", totals.checked_by(|check| *check == Check::Recovery)),
+        ];
+        checks.retain(|(_, cases)| *cases > 0);
+        checks
+    }
+
+    fn checks_line(&self) -> Option<String> {
+        let mut checks = Vec::new();
+        for (what, cases) in self.checks() {
+            checks.push(format!("{what} in {}", plural(cases as usize, "case")));
+        }
+        (!checks.is_empty()).then(|| format!("  checked  {}", checks.join(", ")))
+    }
+
+    /// Formats when the faults of a system have begun and ended, at the latest.
+    pub(super) fn fault_period_line(&self) -> Option<String> {
+        let Self { totals, options, .. } = self;
+        if totals.last_fault == 0 || totals.faults_end == 0 || !options.client_kind.is_system() {
+            return None;
+        }
+
+        let last_s = totals.last_fault as f64 / 1e9;
+        let end_s = totals.faults_end as f64 / 1e9;
+        Some(format!(
+            "  faults   began up to {last_s:.1} s into a case, and had ended by {end_s:.1} s; \
+             `fault_period` sets that"
+        ))
+    }
+
+    /// Returns each kind of fault after which a case has checked nothing.
+    pub(super) fn unchecked_faults_by_kind(&self) -> Vec<UncheckedFault> {
+        let mut faults = Vec::new();
+        for hit in self.totals.checks.keys() {
+            if let Some(Hit { kind, group: None }) = hit
+                && let Some((unchecked, cases)) = self.totals.unchecked(hit)
+            {
+                faults.push(UncheckedFault { kind: kind.name(), unchecked, cases });
+            }
+        }
+        faults
+    }
+
+    /// Returns lines for the unchecked cases, and for the operations that have never succeeded.
+    fn unchecked_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some((Count { cases, seed }, all)) = self.totals.unchecked(&None) {
+            let why = self.commonest_cause();
+            lines.push(format!("  unchecked  {cases} of {all} cases, such as seed {seed}: {why}"));
+        }
+
+        let mut faults = Vec::new();
+        for UncheckedFault { kind, unchecked, cases } in self.unchecked_faults_by_kind() {
+            faults.push(format!("{} {}/{cases}", fault_word(kind), unchecked.cases));
+        }
+        if !faults.is_empty() {
+            lines.push(format!("  unchecked  after a fault (cases): {}", faults.join(", ")));
+        }
+
+        for (kind, (attempts, successes, _)) in &self.totals.operations {
+            if *successes == 0 {
+                lines.push(format!("  unchecked  {kind:?} succeeded in 0 of {attempts} attempts"));
+            }
+        }
+        lines
+    }
+
+    /// Returns the line for a fact that this many cases have had, if it limits what they show.
+    fn caveat_line(&self, fact: &Fact, count: u64) -> Option<String> {
+        let cases = plural(count as usize, "case");
+        Some(match fact {
+            Fact::UnclearFailure(function) => {
+                format!("  unchecked  {}", self.describe_unclear(function, count))
+            }
+            Fact::MayWait(op) => format!(
+                "  unchecked  whether a server is stuck, in {cases}: {op} also waits for one \
+                 client without faults, as a `pop` or a `lock` may"
+            ),
+            Fact::Note(text) => format!("  note     {text}"),
+            Fact::UnaskedRecovery => format!(
+                "  unchecked  recovery in {cases}: add a `final`, or read $TRIBUNAL_PLAN in the \
+                 client"
+            ),
+            _ if count == 0 => format!("  assumed  in the setup: {}", fact.assumption()?),
+            _ => format!("  assumed  in {cases}: {}", fact.assumption()?),
+        })
+    }
+}

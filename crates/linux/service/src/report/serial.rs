@@ -1,0 +1,89 @@
+//! The lines of a report about the serial runs of `[requests]`.
+//!
+//! A *serial run* makes the requests one at a time, without faults, and cases are compared with it.
+//! A *mask* leaves a value out of that comparison, such as a timestamp. It could hide a bug, so a
+//! pass always lists the masks, and the results only on request.
+
+use crate::evidence::rules::Campaign;
+use crate::evidence::{Count, Fact};
+use explorer::story::plural;
+
+impl Campaign<'_> {
+    /// Returns the lines with the results of the serial runs.
+    pub(super) fn serial_results(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for fact in self.totals.facts.keys() {
+            if let Fact::Serial(text) = fact {
+                lines.extend(text.lines().map(str::to_owned));
+            }
+        }
+        lines
+    }
+
+    /// Returns a line for each mask of the first serial runs, and one for those of further runs.
+    pub(super) fn mask_lines(&self) -> Vec<String> {
+        let mut masks = Vec::new();
+        let mut later_paths = Vec::new();
+        for fact in self.totals.facts.keys() {
+            match fact {
+                Fact::SerialMask(mask) => masks.push(mask.clone()),
+                Fact::Masked(path) => later_paths.push(path.as_str()),
+                _ => {}
+            }
+        }
+
+        if !later_paths.is_empty() {
+            let what = match self.options.is_journey() {
+                true => "what depends on the seed or on reading, in",
+                false => "<varies>, as further serial runs showed",
+            };
+            masks.push(format!("{what}: {}", later_paths.join(", ")));
+        } else if self.totals.has(&Fact::NoSerialMask) {
+            masks.push("nothing".to_owned());
+        }
+        masks.iter().map(|mask| format!("masked   {mask}")).collect()
+    }
+
+    /// Formats how long after their faults the cases have looked at the state.
+    pub(super) fn late_line(&self) -> Option<String> {
+        let count = self.totals.facts.get(&Fact::LateReading)?;
+        Some(format!(
+            "  waited   {:?} after the faults to read the state again, in {}; `recovery_time` \
+             makes that longer",
+            self.options.requests?.late_wait,
+            plural(count.cases as usize, "case")
+        ))
+    }
+
+    /// Formats the number of replies that were taken for errors, with an example.
+    pub(super) fn unfamiliar_line(&self) -> Option<String> {
+        let mut replies = 0;
+        let mut first = None;
+        for (fact, Count { cases, seed }) in &self.totals.facts {
+            if let Fact::UnfamiliarReply { request, example, .. } = fact {
+                replies += cases;
+                first.get_or_insert_with(|| format!("`{request}` in seed {seed}: {example}"));
+            }
+        }
+
+        let noun = if replies == 1 { "reply" } else { "replies" };
+        Some(format!(
+            "  assumed  an unknown outcome for {replies} {noun} after a fault, with JSON keys or a \
+             Location that no serial run gives, such as {}",
+            first?
+        ))
+    }
+
+    /// Returns whether the test says how a canceled request shows in the state.
+    pub(super) fn has_sagas(&self) -> bool {
+        self.options.requests.is_some_and(|requests| !requests.canceled.is_empty())
+    }
+
+    /// Formats how often such a request was canceled.
+    pub(super) fn saga_line(&self) -> Option<String> {
+        let canceled = self.totals.cases(&Fact::Canceled);
+        let all = self.report.cases;
+        self.has_sagas()
+            .then(|| format!("  sagas    a request was canceled in {canceled} of {all} cases"))
+    }
+}

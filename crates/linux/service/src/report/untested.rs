@@ -1,0 +1,121 @@
+//! The lines of a pass that say what it has not exercised.
+//!
+//! What the test has asked for and not got is always shown, because the pass may then be false.
+//! What it has not asked for, or what nearly no test gets, needs `--verbose`.
+
+use super::not_exercised;
+use crate::evidence::Fact;
+use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
+use crate::execution;
+use crate::kinds::{
+    ALL_KINDS, REPEATS, UNTESTED_CORRUPTION, UNTESTED_DIRECTORY_ORDER, UNTESTED_STATICS,
+};
+use crate::options::ClientKind;
+use explorer::verbosity::details;
+use world::parts::{AnyKind, DiskModel, fault_word, fault_words};
+use world::{FaultKind, Faults};
+
+impl Campaign<'_> {
+    /// Returns report lines that list what a campaign has not tested.
+    pub(crate) fn untested(&self) -> Vec<String> {
+        let mut lines = self.missed_lines();
+        lines.extend(details(self.unlisted_kinds_line()));
+        lines
+    }
+
+    /// Returns lines for what the test should have reached, and has not.
+    pub(super) fn missed_lines(&self) -> Vec<String> {
+        let mut missed = Vec::from_iter(self.unreached_failovers());
+        missed.extend(self.untested_error_replies());
+        missed.extend(self.missed_kinds());
+
+        for fact in self.totals.facts.keys() {
+            if let Fact::Fallback(call) = fact {
+                missed.push(format!("{call}: it fails with ENOSYS, as on an older kernel"));
+            }
+        }
+        if self.lacks_availability() {
+            missed.push("`available_during`: no operation ended under its faults alone".into());
+        }
+        missed.iter().map(|what| not_exercised(what)).collect()
+    }
+
+    /// Describes the test's kinds of faults that no case had, or that had no effect.
+    fn missed_kinds(&self) -> Vec<String> {
+        let drawn = &self.report.faults;
+        // A script may have injected such a kind nevertheless.
+        let source = if self.totals.has(&Fact::ScriptedFault) { "generated " } else { "" };
+
+        let mut missed = Vec::new();
+        for (kind, _) in drawn.iter().filter(|(_, tally)| tally.effective == 0) {
+            missed.push(format!("{source}{}: it took effect in no case", fault_word(kind)));
+        }
+
+        let listed = self.kinds.all().map(AnyKind::name);
+        let undrawn: Vec<_> =
+            listed.filter(|kind| !drawn.contains_key(*kind)).map(fault_word).collect();
+        if !undrawn.is_empty() {
+            missed.push(format!("the {source}kinds that no case had: {}", undrawn.join(", ")));
+        }
+
+        let has_network_faults = NETWORK_FAULTS.iter().any(|kind| drawn.contains_key(kind.name()));
+        if has_network_faults && !self.totals.has(&Fact::Traffic) {
+            missed.push(format!("network faults: {NO_TRAFFIC}"));
+        }
+        missed
+    }
+
+    /// Returns the line with the kinds of faults that the test could add.
+    pub(super) fn unlisted_kinds_line(&self) -> Option<String> {
+        // Requests are duplicated and repeated whatever `faults` lists.
+        let implied = self.options.requests.map_or(Faults::NONE, |_| REPEATS);
+        let unlisted = ALL_KINDS.without(self.kinds.and(implied));
+        if unlisted.is_empty() || self.options.client_kind == ClientKind::Maelstrom {
+            return None;
+        }
+
+        let words = fault_words(unlisted, ", ");
+        Some(not_exercised(&format!("the kinds that are not in `faults`: {words}")))
+    }
+
+    /// Returns report lines that list what a test without machines has not tested.
+    pub(crate) fn untested_alone(&self) -> Vec<String> {
+        let mut untested = Vec::from_iter(details([self.untested_races()]));
+        if !self.kinds.has(FaultKind::Pause) {
+            untested.push("long preemptions, as on a loaded host: the fault `pause` adds them");
+        } else if !self.totals.has(&Fact::LongPreemption) {
+            untested.push("pause: it took effect in no case");
+        }
+        untested.into_iter().map(not_exercised).chain(self.stepping_gap()).collect()
+    }
+
+    /// Returns report lines that list what trials never test, or what this host cannot.
+    pub(crate) fn limits(&self) -> Vec<String> {
+        let mut lines = Vec::from_iter(details(self.general_limits()).map(not_exercised));
+        if self.totals.has(&Fact::Closure) {
+            lines.push(not_exercised(UNTESTED_STATICS));
+        }
+
+        let disk = self.options.disk_model();
+        if !matches!(disk, DiskModel::Default | DiskModel::Posix) {
+            lines
+                .push(not_exercised(&format!("disk states that were observed, but not on {disk}")));
+        }
+
+        lines.extend(self.stepping_gap());
+        for gap in execution::gaps() {
+            lines.push(format!("  not on this host   {gap}"));
+        }
+        lines
+    }
+
+    /// Returns the limits that nearly all trials share.
+    pub(super) fn general_limits(&self) -> Vec<&'static str> {
+        let mut limits = vec![self.untested_races()];
+        if self.options.disk_model() != DiskModel::Posix {
+            limits.push(UNTESTED_DIRECTORY_ORDER);
+        }
+        limits.push(UNTESTED_CORRUPTION);
+        limits
+    }
+}
