@@ -89,6 +89,7 @@ fn kernel_is_layered() {
 #[test]
 fn service_is_layered() {
     let base = [
+        "narration",
         "kinds",
         "lifecycle",
         "recording",

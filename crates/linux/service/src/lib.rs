@@ -40,6 +40,7 @@ mod execution;
 mod job;
 mod kinds;
 pub mod lifecycle;
+mod narration;
 mod options;
 mod protocol;
 mod real_servers;

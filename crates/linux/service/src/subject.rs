@@ -4,6 +4,7 @@ use crate::advice;
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::{IS_OPTIMIZED, mask_signature};
+use crate::narration;
 use crate::report;
 use crate::scenario::races::Coverage;
 use crate::scenario::solo_cases::OWN_KINDS;
@@ -11,7 +12,6 @@ use crate::scenario::sweep::{Account, Size, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::abandon::unless_abandoned;
 use explorer::campaign::Rank;
-use explorer::page::Inside;
 use explorer::subject::{
     Cases, Checked, Error, Export, OnEngine, RERUN_EVERY, SavedCase, Subject, Summary,
 };
@@ -389,15 +389,13 @@ impl Cases for Trials<'_> {
     }
 
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
-        self.on.why(&self.fitted(case))
+        let run = self.on.failing_run(&self.fitted(case))?;
+        let explain = |(run, engine)| narration::explain(run, engine, self.has_slow_runs());
+        Ok(run.zip(self.on.narrow.engine.as_deref()).map(explain))
     }
 
     fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {
         self.on.export(&self.fitted(case), export)
-    }
-
-    fn inside(&self, case: &SavedCase) -> Inside {
-        self.on.inside(&self.fitted(case))
     }
 }
 

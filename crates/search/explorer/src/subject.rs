@@ -3,6 +3,7 @@
 
 pub use crate::case::runner::RERUN_EVERY;
 pub use crate::report::replayed::Checked;
+pub use crate::triage::removals::{FailingRun, Removal, Variant, Wording};
 pub use crate::triage::replay::MAX_NEIGHBORS;
 
 use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
@@ -16,7 +17,6 @@ use crate::report::why::Why;
 use crate::run::engine::{Disk, Engine};
 use crate::shrink::Effort;
 use crate::triage::drafts::Drafts;
-use crate::triage::explain::explain;
 use crate::triage::replay;
 use checkers::Anomaly;
 use node::NodeId;
@@ -246,6 +246,16 @@ impl OnEngine<'_> {
     fn engine(&self) -> Option<&Arc<dyn Engine>> {
         self.narrow.engine.as_ref()
     }
+
+    /// Records the run of a saved case, in order to explain it. Returns `None` if it does not fail.
+    ///
+    /// # Errors
+    /// If the case is not one of this scenario.
+    pub fn failing_run(&self, saved: &SavedCase) -> Result<Option<FailingRun<'_>>, Error> {
+        let scenario = self.scenario.erased();
+        let case = parse_any(scenario, &saved.path, &saved.text)?.case;
+        Ok(FailingRun::record(Runner::new(scenario, self.engine()).with_logs(), case))
+    }
 }
 
 impl Cases for OnEngine<'_> {
@@ -258,10 +268,7 @@ impl Cases for OnEngine<'_> {
 
     fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
         let runner = Runner::new(self.scenario.erased(), self.engine());
-        match runner.sees_syscalls() {
-            true => Ok(replay::check(runner, &case.path, &case.text, !once, limit)?),
-            false => self.replay(case, once).map(Checked::from),
-        }
+        Ok(replay::check(runner, &case.path, &case.text, !once, limit)?)
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
@@ -278,7 +285,7 @@ impl Cases for OnEngine<'_> {
         export: &Export,
     ) -> Result<String, Error> {
         let refuse = |why: String| Error::Unsupported(format!("{}: {why}", path.display()));
-        let engine = self.engine().filter(|engine| engine.sees_syscalls());
+        let engine = self.engine().filter(|engine| engine.properties().exports_disks);
         let engine = engine
             .ok_or_else(|| refuse("expected the case of a store, a service or a system".into()))?;
         let scenario = self.scenario.erased();
@@ -300,21 +307,19 @@ impl Cases for OnEngine<'_> {
     fn inside(&self, case: &SavedCase) -> Inside {
         match self.engine() {
             None => Inside::of(self.scenario, &case.path, &case.text),
-            Some(_) => Inside::explained(self.why(case).ok().flatten()),
+            Some(_) => Inside::default(),
         }
     }
 
     fn why(&self, SavedCase { path, text }: &SavedCase) -> Result<Option<Why>, Error> {
-        if let Some(engine) = self.engine().filter(|engine| !engine.sees_syscalls()) {
+        if let Some(engine) = self.engine() {
             return Err(Error::Unsupported(format!(
                 "{} runs on {}: `why` works for the heap engine, services and stores",
                 path.display(),
                 engine.name()
             )));
         }
-        let scenario = self.scenario.erased();
-        let runner = Runner::new(scenario, self.engine()).with_logs();
-        Ok(explain(runner, &parse_any(scenario, path, text)?.case))
+        Ok(self.scenario.why(path, text)?)
     }
 }
 

@@ -16,6 +16,7 @@ use crate::evidence::Evidence;
 use crate::execution;
 use crate::job::{CUT_SHORT, Job, REPORT_TIME};
 use crate::kinds::{ALL_KINDS, NAME};
+use crate::narration;
 use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
@@ -25,7 +26,7 @@ use crate::scenario::text::parse_case;
 use crate::scenario::{AnyService, FirstRun};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
-use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
+use explorer::engine::{Brief, Counted, Disk, Judged, Properties, Purpose, Scheduled, Traced};
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use process_pool::Pool;
@@ -43,7 +44,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use world::{Digest, Faults, Place};
+use world::{Digest, Fault, Faults, Place};
 
 pub use crate::scenario::Service;
 
@@ -322,8 +323,19 @@ impl Engine for Processes {
         false
     }
 
-    fn sees_syscalls(&self) -> bool {
-        true
+    fn properties(&self) -> Properties {
+        Properties {
+            has_costly_runs: true,
+            has_scheduler: true,
+            counts_evidence: true,
+            exports_disks: true,
+            checks_serialization: true,
+            has_unstable_events: true,
+        }
+    }
+
+    fn narrate(&self, run: &Traced, faults: &[Fault], names: &[String]) -> Option<Vec<String>> {
+        Some(narration::trace(run, faults, names))
     }
 
     fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Judged)> {

@@ -162,10 +162,8 @@ impl<S: AsErased> AnyScenario for S {
     }
 
     fn why(&self, path: &Path, text: &str) -> Result<Option<Why>, ReproError> {
-        Ok(explain(
-            Runner::new(self.erased(), None).with_logs(),
-            &repro::parse_any(self.erased(), path, text)?.case,
-        ))
+        let case = repro::parse_any(self.erased(), path, text)?.case;
+        Ok(explain(Runner::new(self.erased(), None).with_logs(), case))
     }
 
     fn look(&self, path: &Path, text: &str) -> Result<Vec<Seen>, ReproError> {

@@ -285,8 +285,8 @@ impl Workers<'_> {
                 self.progress.violations.fetch_add(1, Ordering::Relaxed);
             }
             let is_new = stats.is_new(&outcome.verdict, known);
-            // On the simulated kernel, each operation has had this check when it was drawn.
-            let checks_text = index < ROUND_TRIP_CASES && !self.runner.sees_syscalls();
+            let checks_text =
+                index < ROUND_TRIP_CASES && !self.runner.properties().checks_serialization;
             let mut text = match checks_text || is_new {
                 true => round_trip(self.runner.scenario(), &case),
                 false => Ok(String::new()),

@@ -79,7 +79,7 @@ fn report(
     let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
     let (mut stats, known) = (Stats::default(), is_known(&budget, scenario, case, &outcome));
     let runner = budget.narrow.runner(scenario);
-    if let Some(engine) = runner.engine().filter(|_| runner.sees_syscalls()) {
+    if let Some(engine) = runner.engine().filter(|engine| engine.properties().counts_evidence) {
         let (seed, verdict) = (case.seed, &outcome.verdict);
         let counted = Counted { index, seed, verdict, is_ignored: known, is_last: true };
         engine.count(counted, runner.judge_for_search(case, true).evidence);

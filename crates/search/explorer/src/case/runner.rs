@@ -4,7 +4,7 @@ use super::context::Context;
 use super::erased::{AnyCase, Erased};
 use super::options::CaseOptions;
 use super::text;
-use crate::run::engine::{Engine, Judged, Purpose};
+use crate::run::engine::{Engine, Judged, Properties, Purpose};
 use crate::run::logs::{self, Capture};
 use crate::run::look::Seen;
 use crate::run::outcome::{Outcome, Record};
@@ -18,6 +18,8 @@ use world::{Faults, Mutant, Outline};
 
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
 pub const RERUN_EVERY: u64 = 20;
+/// If runs are costly, only this many of the first cases run twice.
+const FIRST_COSTLY_RERUNS: u64 = 4;
 
 /// Returns whether a campaign runs the case with this index twice. A few more than one in
 /// [`RERUN_EVERY`] do, because a short campaign would otherwise check only one or two.
@@ -29,7 +31,7 @@ pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
         let mut numbers = std::iter::successors(Some(RERUN_EVERY), |number| number.checked_mul(4));
         return numbers.any(|number| number - 1 == index);
     }
-    let first = if runner.sees_syscalls() { 4 } else { RERUN_EVERY };
+    let first = if runner.properties().has_costly_runs { FIRST_COSTLY_RERUNS } else { RERUN_EVERY };
     index < first || index.is_multiple_of(RERUN_EVERY)
 }
 
@@ -244,9 +246,9 @@ impl<'a> Runner<'a> {
         self.engine.map_or(Faults::ALL, |engine| engine.kinds())
     }
 
-    /// Returns whether the engine [sees system calls](Engine::sees_syscalls).
-    pub(crate) fn sees_syscalls(&self) -> bool {
-        self.engine.is_some_and(|engine| engine.sees_syscalls())
+    /// Returns the engine's properties.
+    pub(crate) fn properties(&self) -> Properties {
+        self.engine.map(|engine| engine.properties()).unwrap_or_default()
     }
 
     /// Returns whether the engine [has snapshots](Engine::has_snapshots).

@@ -77,9 +77,9 @@ fn generate(
     let kinds = narrow.faults.unwrap_or(Faults::ALL).only(narrow.runner(scenario).kinds());
     let allowed = shape.kinds().only(kinds);
     let mut kinds = swarm(allowed, c);
-    // A case on the simulated kernel is too expensive to waste.
-    let is_expensive = narrow.runner(scenario).sees_syscalls();
-    let certain = is_expensive.then(|| certain_kind(allowed, c)).flatten();
+    // A costly case must not be wasted on a run without faults.
+    let is_costly = narrow.runner(scenario).properties().has_costly_runs;
+    let certain = is_costly.then(|| certain_kind(allowed, c)).flatten();
     certain.into_iter().for_each(|kind| kinds.add(kind));
     if may_reboot(&shape, seed, narrow) && allowed.has(FaultKind::Reboot) && c.below(2) == 0 {
         kinds.add(FaultKind::Reboot);

@@ -139,50 +139,6 @@ pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -
     errors.any(|line| known().any(|error| line.contains(error)))
 }
 
-/// Returns whether a log line reports a problem, and is no frame of a stack.
-pub(crate) fn is_error(line: &str) -> bool {
-    const WORDS: [&str; 10] = [
-        "critical",
-        "emerg",
-        "error",
-        "fatal",
-        "panic",
-        "exception",
-        "warn",
-        "corrupt",
-        "fail",
-        "lost",
-    ];
-    let line = line.to_lowercase();
-    // Python joins the tracebacks of chained exceptions with these words.
-    let is_frame = line.starts_with(char::is_whitespace) || line.contains("the above exception");
-    !is_frame && WORDS.iter().any(|word| line.contains(word))
-}
-
-/// Puts the level and the message of a log line in JSON first, so that cutting it keeps them.
-pub(crate) fn message_first(line: &str) -> Option<String> {
-    let mut fields: serde_json::Map<_, _> = serde_json::from_str(line).ok()?;
-    let mut take = |keys: &[&str]| keys.iter().find_map(|key| fields.remove(*key));
-    let (message, level) =
-        (take(&["msg", "message", "event"])?, take(&["level", "severity", "levelname"])?);
-    // These are the numbers of pino and bunyan.
-    let level = match level.as_u64() {
-        Some(50..) => "error",
-        Some(40..) => "warn",
-        _ => level.as_str().unwrap_or("info"),
-    };
-    fields.retain(|key, _| !["time", "ts", "timestamp", "pid", "hostname"].contains(&&**key));
-    Some(one_line(&format!("{level}: {} {}", message.as_str()?, serde_json::Value::from(fields))))
-}
-
-/// Returns whether a log line says that an error has ended a thread or a task.
-pub(crate) fn is_uncaught(line: &str) -> bool {
-    const PHRASES: [&str; 5] =
-        ["exception in thread", "never retrieved", "panicked at", "uncaught", "unhandled"];
-    let line = line.to_lowercase();
-    !line.starts_with(char::is_whitespace) && PHRASES.iter().any(|phrase| line.contains(phrase))
-}
-
 /// Returns the first words of an error, up to its first value. They can be part of a signature,
 /// because shrinking must not turn "lost job 7" into "no such file".
 pub fn gist(error: &str) -> String {

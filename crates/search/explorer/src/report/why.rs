@@ -145,7 +145,8 @@ impl Why {
 }
 
 /// Returns the event of the last fault. That is its first one: the others are its damage.
-pub(crate) fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
+#[doc(hidden)]
+pub fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
     let last = events.iter().rfind(|event| event.what == EventKind::Fault)?;
     let is_same = |event: &&TraceEvent| event.what == last.what && event.origin == last.origin;
     last.origin.and_then(|_| events.iter().find(is_same)).or(Some(last))

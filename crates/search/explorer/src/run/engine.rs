@@ -8,6 +8,8 @@
 #[doc(hidden)]
 pub use super::brief::{Brief, Scheduled};
 #[doc(hidden)]
+pub use super::properties::Properties;
+#[doc(hidden)]
 pub use super::traced::{Exchange, Intent, Meaning, Traced};
 
 use super::outcome::{Outcome, Record};
@@ -19,7 +21,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::num::NonZero;
-use world::{FaultKind, Faults, Place, Seed};
+use world::{Fault, FaultKind, Faults, Place, Seed};
 
 /// The name of the engine that runs nodes as processes. A build may not include it.
 #[doc(hidden)]
@@ -144,11 +146,17 @@ pub trait Engine: Debug + Send + Sync {
         true
     }
 
-    /// Returns whether the engine runs code on the simulated kernel, so that its events are system
-    /// calls. Such an engine implements [`Engine::schedule`] and [`Engine::branch`].
+    /// Returns how the engine differs from one that runs a protocol.
     #[doc(hidden)]
-    fn sees_syscalls(&self) -> bool {
-        false
+    fn properties(&self) -> Properties {
+        Properties::default()
+    }
+
+    /// Returns the lines of a run's trace, if its events are not those of a protocol. `faults` are
+    /// those of its case, and `names` has the name of each machine.
+    #[doc(hidden)]
+    fn narrate(&self, _run: &Traced, _faults: &[Fault], _names: &[String]) -> Option<Vec<String>> {
+        None
     }
 
     /// Returns whether some runs may start from a snapshot: those of [`Engine::schedule`],

@@ -13,6 +13,7 @@ pub(crate) mod outcome;
 pub(crate) mod panic;
 pub(crate) mod pending;
 pub mod planted;
+pub(crate) mod properties;
 pub(crate) mod round_trip;
 pub mod scenario;
 pub(crate) mod shape;

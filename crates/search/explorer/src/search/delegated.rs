@@ -19,7 +19,7 @@ pub(super) fn run(
     pool: &Pool,
     seed: Seed,
 ) -> Option<(AnyCase, Judged)> {
-    let engine = runner.engine().filter(|engine| engine.sees_syscalls())?;
+    let engine = runner.engine().filter(|engine| engine.properties().has_scheduler)?;
     let narrow = CaseOptions { max_calls: Some(1), ..space.narrow.clone() };
     let mut case = from_seed(space.scenario, seed, &narrow);
     let (template, calls) = (case.calls.pop()?, space.shape.calls);

@@ -41,10 +41,10 @@ use world::Seed;
 const FAVORED_PERIOD: u64 = 4;
 
 impl Strategy {
-    /// Returns the seed of the case with this index. The cases of a sweep have none. Campaigns on
-    /// the simulated kernel are short, so they skip the random prefix.
+    /// Returns the seed of the case with this index. The cases of a sweep have none. A search with
+    /// costly runs is short, so it skips the random prefix.
     pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, index: u64) -> Seed {
-        let skips = self != Self::Random && runner.sees_syscalls();
+        let skips = self != Self::Random && runner.properties().has_costly_runs;
         let index = match skips.then(|| runner.scenario().planned_seed(index)) {
             Some(Ok(planned)) => return planned,
             Some(Err(index)) => index.saturating_add(RANDOM_PREFIX),
@@ -119,7 +119,8 @@ impl<'a> Search<'a> {
             passed.unwrap_or_else(|| runner.judge_for_search(&case, true));
         let mut replay = Replay::Unconfirmed;
         if let Some(Judged { outcome: first, .. }) = first {
-            if !runner.sees_syscalls() {
+            // Only the heap engine promises that a replay equals the first run.
+            if runner.engine().is_none() {
                 if let Err(difference) = repeat::check_replay(runner, &case, &first, &outcome) {
                     replay = Replay::Differs(difference);
                 }

@@ -345,7 +345,7 @@ impl<'a> Shrinker<'a> {
     fn record_best(&mut self) -> Rc<Traced> {
         if self.is_exhausted() {
             return Rc::new((self.recorded.1.outcome.clone(), Record::default()).into());
-        } else if self.recorded.0 != self.best || !self.runner.sees_syscalls() {
+        } else if self.recorded.0 != self.best || !self.runner.properties().has_costly_runs {
             self.recorded = (self.best.clone(), Rc::new(self.runner.trace(&self.best)));
         }
         self.recorded.1.clone()

@@ -1,5 +1,5 @@
 //! Replaces a fault that only shifts timing, such as a clock rate, by the one late message that
-//! matters. On the heap engine, the random walk does that.
+//! matters. Where runs are cheap, the random walk does that.
 
 use super::Shrinker;
 use super::simpler::time_mut;
@@ -19,7 +19,9 @@ const MAX_MESSAGES: usize = 40;
 impl Shrinker<'_> {
     /// Returns whether a fault was replaced.
     pub(super) fn replace_timing_faults(&mut self) -> bool {
-        if !self.runner.sees_syscalls() || !self.runner.shape().faults.has(FaultKind::Delay) {
+        if !self.runner.properties().has_costly_runs
+            || !self.runner.shape().faults.has(FaultKind::Delay)
+        {
             return false;
         }
         let before = self.best.clone();

@@ -11,7 +11,7 @@ const SHORT: usize = 32;
 
 impl Shrinker<'_> {
     pub(super) fn narrow_calls(&mut self) {
-        if self.best.calls.len() <= SHORT || !self.runner.sees_syscalls() {
+        if self.best.calls.len() <= SHORT || !self.runner.properties().has_costly_runs {
             return;
         }
         self.edit(|case| case.calls.sort_dyn_by_key(|call| call.at));

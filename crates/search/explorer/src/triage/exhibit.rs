@@ -67,9 +67,9 @@ fn shrink_and_describe(
         let mut runs = (0..tries).map(|_| runner.with_logs().trace(case));
         runs.find(|run| run.outcome.verdict.is_violated())
     };
-    // On the simulated kernel every run is expensive, so each one here is also one that the
-    // shrinker needs. Only the result is then checked with another.
-    let is_thrifty = runner.sees_syscalls() && effort.is_some();
+    // If runs are costly, each one here is also one that the shrinker needs.
+    // Only the result is then checked with another.
+    let is_thrifty = runner.properties().has_costly_runs && effort.is_some();
     let reused = is_thrifty.then(|| runner.for_shrinking().trace(&case));
     let reused = reused.filter(|run| run.outcome.verdict.is_violated());
     let Some(run) = reused.or_else(|| failing(&case)) else { return Ok(None) };

@@ -2,13 +2,14 @@
 //!
 //! - `drafts`: saves the failure as soon as it is found
 //! - `exhibit`: confirms it, and has it shrunk and described
-//! - `explain`: finds what it needs, with `certainty` on the simulated kernel
+//! - `removals`: finds which parts of its case it needs
+//! - `explain`: adds the decisive step, for a protocol
 //! - `replay`: compares a run of its saved case with the file
 //! - `refit`: repairs a saved case after the code has changed
 
-mod certainty;
 pub mod drafts;
 pub(crate) mod exhibit;
 pub(crate) mod explain;
 pub(crate) mod refit;
+pub(crate) mod removals;
 pub(crate) mod replay;

@@ -47,8 +47,8 @@ pub(crate) fn check(
     if replayed == Replayed::Passes
         && let Some(how) = drift(&run).or_else(|| context.drift_since(&saved).next())
     {
-        // The events of a service change with its code, and a fix may well remove one.
-        match repro.status == Status::Fixed && runner.sees_syscalls() {
+        // If the fix itself may have removed the event, its absence is only worth a note.
+        match repro.status == Status::Fixed && runner.properties().has_unstable_events {
             true => drifted = Some(how),
             false => replayed = Replayed::Drifted(how),
         }

@@ -2,7 +2,7 @@
 
 use crate::determinism::Leaky;
 use checkers::Verdict;
-use explorer::engine::Judged;
+use explorer::engine::{Judged, Properties};
 use explorer::{AnyScenario, Budget, CaseOptions, Engine, Outcome, Progress, Record};
 use std::num::NonZero;
 use std::sync::{Arc, Mutex};
@@ -38,8 +38,8 @@ impl Engine for Logger {
         true
     }
 
-    fn sees_syscalls(&self) -> bool {
-        true
+    fn properties(&self) -> Properties {
+        Properties { has_costly_runs: true, ..Properties::default() }
     }
 
     fn has_snapshots(&self) -> bool {

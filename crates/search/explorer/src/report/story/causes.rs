@@ -5,7 +5,7 @@
 //! wait.
 
 use super::lines::about;
-use super::model::{Line, Rank};
+use super::model::{Line, Rank, Row};
 use super::terse::terse;
 use node::NodeId;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -74,7 +74,7 @@ fn causes_of_writes(events: &[TraceEvent]) -> FxHashMap<usize, usize> {
 
 /// Appends its cause to each shown write, unless a row just above has that cause.
 pub(super) fn name_causes(
-    rows: &mut [Result<Line, String>],
+    rows: &mut [Row],
     events: &[TraceEvent],
     names: &[String],
     noise: &[&str],

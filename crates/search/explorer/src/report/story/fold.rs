@@ -5,7 +5,7 @@
 //! hidden ones (`Err`). Summaries take space too, so their place decides how many lines fit.
 
 use super::merge::join;
-use super::model::{Line, Rank};
+use super::model::{Line, Rank, Row};
 use history::sort::SortIndirectly as _;
 use std::ops::Range;
 
@@ -13,8 +13,6 @@ use std::ops::Range;
 const MAX_NAMES: usize = 4;
 /// The factor by which a story may exceed its limit in order to show every disk write.
 const MAX_GROWTH: usize = 3;
-
-type Row = Result<Line, String>;
 
 /// Where a story mentions its hidden lines.
 #[derive(Clone, Copy)]
@@ -28,7 +26,7 @@ enum Summary {
 
 /// Shortens a story to about `most` rows. It counts as crowded if it is too long and its scenario
 /// declares `noise`, or if summaries of its gaps would displace a disk write.
-pub(super) fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) -> Vec<Row> {
+pub fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) -> Vec<Row> {
     let essential = count_essential(&lines);
 
     if noise.is_empty() || lines.len() <= most {

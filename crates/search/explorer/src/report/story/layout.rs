@@ -1,7 +1,7 @@
 //! Lays a story out: in a column for each machine, or as a list that names each line's machine.
 
 use super::legend::mentions;
-use super::model::{LINE_WIDTH, LOG_WIDTH, Line, TIME_WIDTH};
+use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
 use super::words::{clip, servers, time};
 use history::sort::SortIndirectly as _;
 use world::parts::Tag;
@@ -10,15 +10,26 @@ use world::{EventKind, TraceEvent};
 /// The width of a line without its time.
 const TEXT_WIDTH: usize = LINE_WIDTH - TIME_WIDTH;
 
-/// The chosen rows of a story. An `Err` stands for hidden lines.
-pub(super) struct Layout<'a> {
-    pub(super) rows: &'a [Result<Line, String>],
-    pub(super) events: &'a [TraceEvent],
-    pub(super) names: &'a [String],
+/// The maximum number of log lines between the rows.
+pub const MAX_LOGS: usize = 500;
+
+/// Returns the indices of a run's log events.
+pub fn log_events(events: &[TraceEvent]) -> Vec<usize> {
+    (0..events.len()).filter(|index| events[*index].is_log()).collect()
+}
+
+/// The chosen rows of a story.
+pub struct Layout<'a> {
+    /// The rows, in order.
+    pub rows: &'a [Row],
+    /// All events of the run.
+    pub events: &'a [TraceEvent],
+    /// The name of each machine.
+    pub names: &'a [String],
     /// The log events to insert between the rows, in order.
-    pub(super) logs: &'a [usize],
+    pub logs: &'a [usize],
     /// The number of earlier log events that are left out.
-    pub(super) omitted_logs: usize,
+    pub omitted_logs: usize,
 }
 
 /// The machines that have a column, from left to right.
@@ -47,7 +58,7 @@ impl Layout<'_> {
     }
 
     /// Returns the story in columns, unless they would cut off a message, a write or a claim.
-    pub(super) fn with_whole_messages(&self) -> Vec<String> {
+    pub fn with_whole_messages(&self) -> Vec<String> {
         let is_cut = |line: &Line| {
             let event = &self.events[line.event];
             let is_data = matches!(event.what, EventKind::Send | EventKind::Persist)
@@ -85,7 +96,7 @@ impl Layout<'_> {
     }
 
     /// Returns the story as a list, whose lines are wrapped at `line_width`.
-    pub(super) fn as_list(&self, line_width: usize) -> Vec<String> {
+    pub fn as_list(&self, line_width: usize) -> Vec<String> {
         let name = |line: &Line| if self.is_heal(line) { "" } else { self.name(line.node) };
         let lengths = self.rows.iter().flatten().map(|line| name(line).chars().count());
         let width = lengths.max().unwrap_or(0);

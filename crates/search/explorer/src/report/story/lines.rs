@@ -1,492 +1,344 @@
-//! Turns trace events into ranked story lines.
+//! Collects the lines of a trace, and ranks each by its importance.
+//!
+//! A [`Narrator`] has the rules that hold for every subject: operations, writes, faults and
+//! repetitions. Its caller walks through the events, and words those that are specific to its
+//! subject. `protocol` does that for the effects of a `Node`.
 
-use super::fates::Fates;
-use super::model::{Line, Rank, Style};
-use super::terse::{terse, terse_detail};
-use super::words::has_programs;
-use crate::run::outcome::{Record, address};
+use super::model::{Line, Rank};
+use crate::run::outcome::Record;
 use history::sort::SortIndirectly as _;
-use node::{Map, NodeId};
+use node::{NodeId, Set};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::time::Duration;
-use world::parts::{CORRUPT, LOST, Tag, nanos, split_history};
-use world::{
-    Address, Edge, EventKind, Fault, FaultKind, Kind, Origin, Place, TraceEvent, describe_with,
-};
+use world::parts::{Tag, nanos, split_history};
+use world::{Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
-/// Returns all lines of a run's story, before any are hidden.
-pub(super) fn lines(
-    record: &Record,
-    faults: &[Fault],
-    names: &[String],
-    Style { noise, has_syscalls, .. }: Style<'_>,
-) -> Vec<Line> {
-    let (events, _) = split_history(&record.events);
-    let mut narrator = Narrator {
-        names,
-        noise,
-        has_syscalls,
-        shapes: FxHashMap::default(),
-        is_verbatim: has_programs(events),
-        cited: FxHashSet::default(),
-        faults: faults.iter().map(|fault| (fault.id, fault)).collect(),
-        fates: Fates::new(record, faults, has_syscalls),
-        first_targets: first_targets(&record.events, has_syscalls),
-        lines: Vec::new(),
-        counts: FxHashMap::default(),
-        injected: Map::new(),
-        arrived: FxHashMap::default(),
-        requests: FxHashSet::default(),
-        again: FxHashSet::default(),
-        client_faults: Vec::new(),
-        healed: false,
-        fired_timer: None,
-        last: None,
-        event: 0,
-    };
-    for (index, event) in events.iter().enumerate().filter(|(_, event)| !event.is_log()) {
-        narrator.event = index;
-        narrator.add_event(event);
-    }
-    // A run that ends before the faults are healed was stopped by a violation, so its last line
-    // matters.
-    let last = narrator.lines.last_mut().filter(|line| !noise.contains(&&*line.about));
-    if let (false, Some(last)) = (narrator.healed, last) {
-        last.rank = last.rank.min(Rank::Vital);
-    }
-    narrator.lines
+/// A machine's line counts as a repetition once it has appeared this often.
+const MAX_SAME_LINES: u32 = 2;
+
+/// A fault on a client's open call. It has no event, so its time comes from the case.
+struct ClientFault<'a> {
+    at: u64,
+    invoke: &'a TraceEvent,
+    kind: &'a Kind,
 }
 
-/// Returns the node that first received each call.
-fn first_targets(events: &[TraceEvent], has_syscalls: bool) -> FxHashMap<Origin, NodeId> {
-    let mut first_targets = FxHashMap::default();
-    let mut callers = FxHashSet::default();
-    for event in events {
-        if event.what == EventKind::Invoke {
-            callers.insert((event.origin, event.node));
-        }
-
-        // A caller can read an error reply to a request that no node has received.
-        let is_at_caller = callers.contains(&(event.origin, event.node));
-        let arrives = matches!(event.what, EventKind::Request | EventKind::Drop)
-            || has_syscalls && event.what == EventKind::Receive && !is_at_caller;
-        if let (true, Some(origin @ Origin::Call(_))) = (arrives, event.origin) {
-            first_targets.entry(origin).or_insert(event.node);
-        }
-    }
-    first_targets
-}
-
-/// A timer's event, and the index of that event.
-struct FiredTimer<'a> {
+/// A line that is shown only if its machine does something visible at the same time.
+struct Tentative<'a> {
     index: usize,
     event: &'a TraceEvent,
+    text: String,
 }
 
-struct Narrator<'a> {
+/// Turns a run's events into lines. Call [`Narrator::advance`] before adding an event's lines.
+#[derive(Default)]
+pub struct Narrator<'a> {
     names: &'a [String],
+    /// The names of the messages that are hidden first.
     noise: &'a [&'a str],
-    has_syscalls: bool,
-    /// How often each node has sent a message of each shape since the last fault, by origin.
-    shapes: FxHashMap<(NodeId, Option<Origin>, String), u32>,
-    /// Whether texts are shown as they are. Otherwise they are `Debug` texts, and are shortened.
-    is_verbatim: bool,
+    faults: &'a [Fault],
+    lines: Vec<Line>,
+
+    /// The index of the current event.
+    index: usize,
+    current: Option<&'a TraceEvent>,
+    previous: Option<&'a TraceEvent>,
+    tentative: Option<Tentative<'a>>,
+
+    /// How often each machine has had each text.
+    counts: FxHashMap<(NodeId, String), u32>,
     /// The calls that the verdict cites.
     cited: FxHashSet<Option<Origin>>,
-    faults: Map<u32, &'a Fault>,
-    fates: Fates<'a>,
-    first_targets: FxHashMap<Origin, NodeId>,
-    lines: Vec<Line>,
-    /// How many times each line has appeared for each node.
-    counts: FxHashMap<(usize, String), u32>,
-    /// For each injected fault: its time, and whether a delay that it caused has been shown.
-    injected: Map<u32, (u64, bool)>,
-    /// How often each message with a fault has arrived.
-    arrived: FxHashMap<Address, u32>,
-    requests: FxHashSet<(Origin, NodeId)>,
-    /// The calls whose request was resent by a fault, and whose resent copy has not arrived yet.
-    again: FxHashSet<Origin>,
-    /// The upcoming client faults of open calls, in time order.
-    client_faults: Vec<(u64, &'a TraceEvent, &'a Kind)>,
-    healed: bool,
-    /// The last timer that fired. It is shown only if the node reacts to it visibly.
-    fired_timer: Option<FiredTimer<'a>>,
-    /// The previous event, so that similar ones can share its line.
-    last: Option<&'a TraceEvent>,
-    /// The index of the current event.
-    event: usize,
+    /// The ids of the faults that already have a line.
+    injected: Set<u32>,
+    /// The faults of open calls that are still to come, earliest first.
+    client_faults: Vec<ClientFault<'a>>,
+    /// The calls that a fault has sent again, and whose copy has not arrived yet.
+    resent: FxHashSet<Origin>,
+    is_healed: bool,
+}
+
+/// Returns the events that can have a line, with their indices. Log lines are added later.
+pub fn narrated_events(record: &Record) -> impl Iterator<Item = (usize, &TraceEvent)> {
+    let (events, _history) = split_history(&record.events);
+    events.iter().enumerate().filter(|(_, event)| !event.is_log())
 }
 
 impl<'a> Narrator<'a> {
-    fn add_event(&mut self, event: &'a TraceEvent) {
-        self.add_client_faults(event.at);
-        let about = if self.is_verbatim { event.text.clone() } else { terse(&event.text) };
-        let peer = event.peer.map_or("", |peer| self.name(peer));
-        match event.what {
-            _ if event.is_panic() => {
-                let from = if peer.is_empty() { String::new() } else { format!(" (from {peer})") };
-                self.fired_timer = None;
-                self.decisive(event, format!("PANIC while handling {about}{from}"));
+    /// Creates the narrator of a case with these `faults`. `names` has each machine's name.
+    pub fn new(names: &'a [String], noise: &'a [&'a str], faults: &'a [Fault]) -> Self {
+        Self { names, noise, faults, ..Self::default() }
+    }
+
+    /// Moves on to an event, and adds the client faults that precede it.
+    pub fn advance(&mut self, index: usize, event: &'a TraceEvent) {
+        self.index = index;
+        self.previous = self.current.replace(event);
+
+        let due = self.client_faults.partition_point(|fault| fault.at <= event.at);
+        for ClientFault { at, invoke, kind } in Vec::from_iter(self.client_faults.drain(..due)) {
+            let is_crash = matches!(kind, Kind::ClientCrash { .. });
+            if !is_crash {
+                self.resent.extend(invoke.origin);
             }
-            _ if self.is_broadcast(event) => {
-                if let Some(line) = self.lines.last_mut() {
-                    line.text.push_str(", ");
-                    line.text.push_str(peer);
-                }
+            if !(is_crash && self.is_healed) {
+                let text = format!("FAULT {}", self.describe(kind));
+                self.add(&TraceEvent { at, ..invoke.clone() }, Rank::Decisive, text);
             }
-            EventKind::Send if self.is_step(event) => {
-                if let Some(line) = self.lines.last_mut() {
-                    line.text = format!("{} ─▶ {peer}", line.text);
-                }
-            }
-            EventKind::Send if self.has_syscalls => self.send(event, &about, peer),
-            EventKind::Send => self.push_by_origin(event, format!("{about} ─▶ {peer}")),
-            // Minor, because the client's result gets its own line.
-            EventKind::Reply => self.push(event, Rank::Minor, format!("{about} ─▶ {peer}")),
-            EventKind::Receive if self.has_syscalls => {}
-            // A client's `Receive` is traced only if a fault affected the answer.
-            EventKind::Receive if event.incarnation == 0 => {
-                self.decisive(event, format!("FAULT {} (from {peer})", terse_detail(&event.text)));
-            }
-            EventKind::Receive | EventKind::Request => self.arrival(event, &about, peer),
-            EventKind::Drop => self.lost(event, peer),
-            EventKind::Persist | EventKind::Force | EventKind::Snapshot
-                if is_initial_write(event) => {}
-            EventKind::Persist => self.write(event, "write", &about),
-            EventKind::Force if self.has_syscalls => self.write(event, "fsync", &about),
-            EventKind::Force => self.write(event, "force", &about),
-            EventKind::Snapshot => self.push(event, Rank::Minor, "snapshot".to_owned()),
-            EventKind::Timer => self.fired_timer = Some(FiredTimer { index: self.event, event }),
-            EventKind::Mark if event.tag() == Some(Tag::Claim) => {
-                self.decisive(event, format!("INVARIANT {}", event.text));
-            }
-            EventKind::Mark => self.push_by_origin(event, format!("({})", event.text)),
-            EventKind::Invoke => self.invoke(event, &about),
-            EventKind::Ok => self.end(event, format!("ok {about}")),
-            EventKind::Fail => self.end(event, format!("fail: {}", event.text)),
-            EventKind::Info if self.is_verbatim => self.end(event, format!("info: {about}")),
-            EventKind::Info => self.end(event, event.text.clone()),
-            EventKind::Fault => self.fault(event, peer),
-            EventKind::Lifted => {
-                let kind = self.cause(event).map(|fault| fault.kind.kind().name());
-                let over = kind.map_or(event.text.clone(), |name| name.replace('_', " "));
-                self.push_by_origin(event, format!("ended: {over}"));
-            }
-            EventKind::Heal => {
-                self.healed = true;
-                self.vital(event, "HEAL all faults end".to_owned());
-            }
-            EventKind::Boot if event.incarnation > 1 => {
-                self.vital(event, format!("start, {}", event.text));
-            }
-            EventKind::Synced => {
-                let slow = |kind: &Kind| match kind {
-                    Kind::SlowSync { node, by, lasts } if *node == event.node => {
-                        Some((*by, *lasts))
-                    }
-                    _ => None,
-                };
-                if let Some(rank) = self.slowed(event, slow) {
-                    self.push(event, rank, "synced".to_owned());
-                }
-            }
-            EventKind::Boot | EventKind::SetTimer | EventKind::CancelTimer => {}
         }
-        self.last = Some(event);
+    }
+
+    /// Returns all lines, before any are hidden.
+    pub fn finish(mut self) -> Vec<Line> {
+        // Only a violation ends a run before the heal, so its last line matters.
+        if !self.is_healed
+            && let Some(last) = self.lines.last_mut()
+            && !self.noise.contains(&&*last.about)
+        {
+            last.rank = last.rank.min(Rank::Vital);
+        }
+        self.lines
+    }
+
+    /// Returns the name of the machine at the other end of an event's message, or an empty text.
+    pub fn peer(&self, event: &TraceEvent) -> &'a str {
+        event.peer.map_or("", |peer| self.name(peer))
     }
 
     fn name(&self, node: NodeId) -> &'a str {
         self.names.get(node.index()).map_or("", String::as_str)
     }
 
-    fn push(&mut self, event: &TraceEvent, rank: Rank, text: String) {
-        let same = |timer: &mut FiredTimer<'_>| {
-            (timer.event.at, timer.event.node) == (event.at, event.node)
-        };
-        if let Some(timer) = self.fired_timer.take_if(same) {
-            self.push_as(
-                timer.index,
-                timer.event,
-                Rank::Minor,
-                format!("timer {}", terse(&timer.event.text)),
-            );
+    /// Describes a kind of fault, with the names of its machines.
+    pub fn describe(&self, kind: &Kind) -> String {
+        describe_with(kind, |node| self.name(node).to_owned())
+    }
+
+    /// Returns the fault of the case that has caused an event.
+    pub fn cause(&self, event: &TraceEvent) -> Option<&'a Fault> {
+        self.faults.iter().rfind(|fault| event.origin == Some(Origin::Fault(fault.id)))
+    }
+
+    /// Adds a line for the current event.
+    pub fn add(&mut self, event: &TraceEvent, rank: Rank, text: String) {
+        if let Some(line) = self.tentative.take_if(|line| is_simultaneous(line.event, event)) {
+            self.push(line.index, line.event, Rank::Minor, line.text);
         }
-        self.push_as(self.event, event, rank, text);
+        self.push(self.index, event, rank, text);
     }
 
-    /// Adds a line that belongs to the event with this index.
-    fn push_as(&mut self, index: usize, event: &TraceEvent, rank: Rank, text: String) {
-        let (at, node) = (event.at, event.node.index());
+    fn push(&mut self, index: usize, event: &TraceEvent, mut rank: Rank, text: String) {
         let about = about(event).to_owned();
-        let times = self.counts.entry((node, text.clone())).or_default();
-        *times += 1;
-        let repetitive = *times > 2 || self.noise.contains(&&*about);
-        let rank = if repetitive && (rank > Rank::Written || event.what == EventKind::Mark) {
-            Rank::Repeat
-        } else {
-            rank
-        };
-        self.lines.push(Line { event: index, at, node, text, about, rank, verb: None });
+        let count = self.counts.entry((event.node, text.clone())).or_default();
+        *count += 1;
+
+        let is_repetitive = *count > MAX_SAME_LINES || self.noise.contains(&&*about);
+        if is_repetitive && (rank > Rank::Written || event.what == EventKind::Mark) {
+            rank = Rank::Repeat;
+        }
+
+        let node = event.node.index();
+        self.lines.push(Line { event: index, at: event.at, node, text, about, rank, verb: None });
     }
 
-    fn write(&mut self, event: &TraceEvent, verb: &'static str, about: &str) {
-        self.push(event, Rank::Written, format!("{verb} {about}"));
+    /// Adds a line whose importance depends on what has caused its event.
+    pub(super) fn add_by_origin(&mut self, event: &TraceEvent, text: String) {
+        // If the scenario declares which messages are noise, then its other background events, such
+        // as an election, matter.
+        let declares_noise = !self.noise.is_empty();
+        let is_milestone = matches!(event.what, EventKind::Mark | EventKind::Lifted);
+        let is_caused = matches!(event.origin, Some(Origin::Call(_) | Origin::Fault(_)));
+
+        let rank = if declares_noise && is_milestone {
+            Rank::Milestone
+        } else if declares_noise || is_caused {
+            Rank::Caused
+        } else {
+            Rank::Minor
+        };
+        self.add(event, rank, text);
+    }
+
+    /// Adds a minor line, but only if the event's machine adds another at the same time.
+    pub(super) fn add_tentatively(&mut self, event: &'a TraceEvent, text: String) {
+        self.tentative = Some(Tentative { index: self.index, event, text });
+    }
+
+    pub(super) fn discard_tentative(&mut self) {
+        self.tentative = None;
+    }
+
+    /// Adds the line of an event that reads the same for every subject, and ignores any other.
+    /// `text` is the event's text as the subject shows it.
+    pub fn add_common(&mut self, event: &TraceEvent, text: &str) {
+        match event.what {
+            // Minor, because the client's result gets its own line.
+            EventKind::Reply => {
+                self.add(event, Rank::Minor, format!("{text} ─▶ {}", self.peer(event)));
+            }
+            EventKind::Persist => self.add_write(event, "write", text),
+            EventKind::Mark if event.tag() == Some(Tag::Claim) => {
+                self.add(event, Rank::Decisive, format!("INVARIANT {}", event.text));
+            }
+            EventKind::Mark => self.add_by_origin(event, format!("({})", event.text)),
+            EventKind::Ok => self.end_operation(event, format!("ok {text}")),
+            EventKind::Fail => self.end_operation(event, format!("fail: {}", event.text)),
+            EventKind::Lifted => {
+                let kind = self.cause(event).map(|fault| fault.kind.kind().name());
+                let ended = kind.map_or(event.text.clone(), |name| name.replace('_', " "));
+                self.add_by_origin(event, format!("ended: {ended}"));
+            }
+            EventKind::Heal => {
+                self.is_healed = true;
+                self.add(event, Rank::Vital, "HEAL all faults end".to_owned());
+            }
+            EventKind::Boot if event.incarnation > 1 => {
+                self.add(event, Rank::Vital, format!("start, {}", event.text));
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds the line of a write or a sync, unless it only stores a node's initial state.
+    pub fn add_write(&mut self, event: &TraceEvent, verb: &'static str, text: &str) {
+        if is_initial_write(event) {
+            return;
+        }
+
+        self.add(event, Rank::Written, format!("{verb} {text}"));
         if let Some(line) = self.lines.last_mut() {
             line.verb = Some(verb);
         }
     }
 
-    /// Adds the line for a service's send. Its bytes have no type, so a message that differs from
-    /// an earlier one only in its numbers counts as a heartbeat or a retry.
-    fn send(&mut self, event: &TraceEvent, about: &str, peer: &str) {
-        let shape = event.text.replace(|c: char| c.is_ascii_digit(), "");
-        let times = self.shapes.entry((event.node, event.origin, shape)).or_default();
-        *times += 1;
-        let most = if matches!(event.origin, Some(Origin::Call(_))) { 2 } else { 1 };
-        let rank = if *times <= most { Rank::Written } else { Rank::Repeat };
-        self.push(event, rank, format!("{about} ─▶ {peer}"));
+    /// Appends a message's receiver to the last line, if that already has the message. Returns
+    /// whether it did. The sends of one broadcast may be up to `max_gap` nanoseconds apart.
+    pub fn join_last_line(&mut self, event: &TraceEvent, max_gap: u64) -> bool {
+        let Some(previous) = self.previous else { return false };
+
+        let is_broadcast = matches!(event.what, EventKind::Send | EventKind::Fault)
+            && event.peer.is_some()
+            && (previous.what, previous.node, &previous.text)
+                == (event.what, event.node, &event.text)
+            && event.at.abs_diff(previous.at) <= max_gap;
+        // A message with the name of an operation that its sender has just invoked is its request.
+        let is_request = (previous.what, event.what) == (EventKind::Invoke, EventKind::Send)
+            && is_simultaneous(previous, event)
+            && about(previous) == about(event);
+        if !is_broadcast && !is_request {
+            return false;
+        }
+
+        let peer = self.peer(event);
+        if let Some(line) = self.lines.last_mut() {
+            line.text.extend([if is_broadcast { ", " } else { " ─▶ " }, peer]);
+        }
+        true
     }
 
-    fn decisive(&mut self, event: &TraceEvent, text: String) {
-        self.push(event, Rank::Decisive, text);
+    /// Returns the text of an operation's start. `target` is the node that first gets its request.
+    pub fn invocation(
+        &self,
+        event: &TraceEvent,
+        operation: &str,
+        target: Option<NodeId>,
+    ) -> String {
+        let is_client = event.incarnation == 0;
+        match target.map(|target| self.name(target)) {
+            Some(target) if is_client && !operation.ends_with(&format!(" at {target}")) => {
+                format!("invoke {operation} ─▶ {target}")
+            }
+            _ => format!("invoke {operation}"),
+        }
     }
 
-    /// Adds the line for an operation's start or end.
-    fn operation(&mut self, event: &TraceEvent, text: String) {
+    /// Adds the line of an operation's start. Those of `faults` that hit its call get their lines
+    /// when they are due, so they must have no events.
+    pub fn start_operation(&mut self, event: &'a TraceEvent, text: String, faults: &[&'a Fault]) {
+        self.add_operation(event, text);
+
+        let Some(Origin::Call(call)) = event.origin.filter(|_| !self.is_healed) else { return };
+        for Fault { kind, .. } in faults.iter().filter(|fault| fault.place == Place::Call(call)) {
+            if let Kind::Retry { after }
+            | Kind::DuplicateRequest { after }
+            | Kind::ClientCrash { after } = kind
+            {
+                let at = event.at + nanos(*after);
+                self.client_faults.push(ClientFault { at, invoke: event, kind });
+            }
+        }
+        self.client_faults.sort_dyn_by_key(|fault| fault.at);
+    }
+
+    /// Adds the line of an operation's end.
+    pub fn end_operation(&mut self, event: &TraceEvent, text: String) {
+        self.client_faults.retain(|fault| fault.invoke.origin != event.origin);
+        self.add_operation(event, text);
+    }
+
+    fn add_operation(&mut self, event: &TraceEvent, text: String) {
         if event.tag() == Some(Tag::Cited) {
             self.cited.insert(event.origin);
         }
         let is_cited = self.cited.contains(&event.origin);
-        self.push(event, if is_cited { Rank::Decisive } else { Rank::Vital }, text);
+        self.add(event, if is_cited { Rank::Decisive } else { Rank::Vital }, text);
     }
 
-    fn vital(&mut self, event: &TraceEvent, text: String) {
-        self.push(event, Rank::Vital, text);
+    /// Returns whether a fault has sent this call again, and counts that copy as arrived.
+    pub(super) fn take_resent(&mut self, call: Origin) -> bool {
+        self.resent.remove(&call)
     }
 
-    fn push_by_origin(&mut self, event: &TraceEvent, text: String) {
-        let turns = matches!(event.what, EventKind::Mark | EventKind::Lifted);
-        let rank = match event.origin {
-            _ if turns && !self.noise.is_empty() => Rank::Milestone,
-            Some(Origin::Call(_) | Origin::Fault(_)) => Rank::Caused,
-            // If the scenario declares which messages are noise, then other background events, such
-            // as an election, matter.
-            _ if !self.noise.is_empty() => Rank::Caused,
-            Some(Origin::Boot(_) | Origin::Heal) | None => Rank::Minor,
-        };
-        self.push(event, rank, text);
+    /// Returns whether a `Fault` event injects its fault. A fault's later events are its damage.
+    pub fn is_injection(&self, event: &TraceEvent) -> bool {
+        self.cause(event).is_none_or(|fault| !self.injected.contains(&fault.id))
     }
 
-    /// Returns whether this event repeats the previous message, to another receiver.
-    fn is_broadcast(&self, event: &TraceEvent) -> bool {
-        let sent = matches!(event.what, EventKind::Send | EventKind::Fault);
-        sent && event.peer.is_some()
-            && self.last.is_some_and(|last| {
-                // Each system call takes a moment.
-                let gap = if self.has_syscalls { 100_000 } else { 0 };
-                (last.what, last.node, &last.text) == (event.what, event.node, &event.text)
-                    && event.at.abs_diff(last.at) <= gap
-            })
-    }
-
-    /// Returns whether this message has the same name as an operation that its sender has just
-    /// invoked, and so is that operation's request.
-    fn is_step(&self, event: &TraceEvent) -> bool {
-        self.last.is_some_and(|last| {
-            let same = (last.at, last.node, about(last)) == (event.at, event.node, about(event));
-            same && last.what == EventKind::Invoke
-        })
-    }
-
-    /// Returns the fault that caused an event.
-    fn cause(&self, event: &TraceEvent) -> Option<&'a Fault> {
-        match event.origin {
-            Some(Origin::Fault(id)) => self.faults.get(&id).copied(),
-            _ => None,
-        }
-    }
-
-    /// Adds the line for a fault's injection, or for damage that it caused.
-    fn fault(&mut self, event: &TraceEvent, peer: &str) {
+    /// Adds the line of a fault's injection.
+    pub fn add_injection(&mut self, event: &TraceEvent, text: &str) {
         let fault = self.cause(event);
-        let id = fault.map(|fault| fault.id);
-        if id.is_none_or(|id| !self.injected.contains_key(&id)) {
-            let text = fault.map_or(event.text.clone(), |fault| {
-                describe_with(&fault.kind, |node| self.name(node).to_owned())
-            });
-            let text = match fault.map(|fault| &fault.place) {
-                Some(Place::Message(_)) if self.has_syscalls => format!("{} ─▶ {peer}", event.text),
-                Some(Place::Call(_)) if self.has_syscalls => event.text.clone(),
-                _ if self.is_verbatim => event.text.clone(),
-                // The case has the planned length, and a service's event the real one.
-                _ if self.has_syscalls && fault.is_some_and(has_length) => event.text.clone(),
-                _ => text,
-            };
-            self.shapes.clear();
-            self.injected.extend(id.map(|id| (id, (event.at, false))));
-            // The write is shown on the line above, and would otherwise look complete.
-            let during = |place: &Place| matches!(place, Place::Effect { edge: Edge::During, .. });
-            let suffix = match fault {
-                Some(fault) if during(&fault.place) && self.has_just_written(event) => {
-                    ", during that write"
-                }
-                _ => "",
-            };
-            return self.decisive(event, format!("FAULT {text}{suffix}"));
-        }
-        let mut text =
-            if self.has_syscalls { event.text.clone() } else { terse_detail(&event.text) };
+        self.injected.extend(fault.map(|fault| fault.id));
+
+        // The write is shown on the line above, and would otherwise look complete.
+        let place = fault.map(|fault| &fault.place);
+        let interrupts_write = matches!(place, Some(Place::Effect { edge: Edge::During, .. }))
+            && self.follows_write(event);
+        let suffix = if interrupts_write { ", during that write" } else { "" };
+        self.add(event, Rank::Decisive, format!("FAULT {text}{suffix}"));
+    }
+
+    /// Adds the line of a fault's damage. If that is the result of a write, they share a line.
+    pub fn add_damage(&mut self, event: &TraceEvent, mut text: String) {
         if event.peer.is_some() {
-            text = format!("{text} ─▶ {peer}");
+            text = format!("{text} ─▶ {}", self.peer(event));
         }
-        let wrote = self.has_just_written(event);
-        match self.lines.last_mut() {
-            // The fault is the result of that write, so they share a line.
-            Some(line) if wrote => {
-                line.text = format!("{} ✗ {text}", line.text);
-                line.rank = line.rank.min(Rank::Vital);
-            }
-            _ => self.vital(event, text),
+
+        if self.follows_write(event)
+            && let Some(write) = self.lines.last_mut()
+        {
+            write.text = format!("{} ✗ {text}", write.text);
+            write.rank = write.rank.min(Rank::Vital);
+        } else {
+            self.add(event, Rank::Vital, text);
         }
     }
 
     /// Returns whether the previous event is a write by the same node at the same time.
-    fn has_just_written(&self, event: &TraceEvent) -> bool {
-        self.last.is_some_and(|last| {
-            let writes = [EventKind::Persist, EventKind::Force, EventKind::Snapshot];
-            let same = (last.at, last.node) == (event.at, event.node);
-            same && writes.contains(&last.what) && !is_initial_write(last)
+    fn follows_write(&self, event: &TraceEvent) -> bool {
+        self.previous.is_some_and(|previous| {
+            matches!(previous.what, EventKind::Persist | EventKind::Force | EventKind::Snapshot)
+                && is_simultaneous(previous, event)
+                && !is_initial_write(previous)
         })
-    }
-
-    /// Adds a line for an arrival, if the message was affected by a fault or repeated. The send
-    /// already has its own line.
-    fn arrival(&mut self, event: &TraceEvent, about: &str, peer: &str) {
-        let text = format!("{about} (from {peer})");
-        let again = match event.origin {
-            Some(origin) if event.what == EventKind::Request => {
-                !self.requests.insert((origin, event.node))
-            }
-            _ => false,
-        };
-        if let Some(fate) = self.fate(event) {
-            return self.decisive(event, format!("{}: {text}", self.label(fate)));
-        }
-        if again {
-            let fault = event.origin.is_some_and(|call| self.again.remove(&call));
-            let rank = if fault { Rank::Vital } else { Rank::Minor };
-            return self.push(event, rank, format!("repeated request: {text}"));
-        }
-        let slow = |kind: &Kind| match kind {
-            Kind::SlowLink { from, to, by, lasts }
-                if Some(*from) == event.peer && *to == event.node =>
-            {
-                Some((*by, *lasts))
-            }
-            _ => None,
-        };
-        if let Some(rank) = self.slowed(event, slow) {
-            self.push(event, rank, format!("delayed: {text}"));
-        }
-    }
-
-    /// Adds the line for a dropped message.
-    fn lost(&mut self, event: &TraceEvent, peer: &str) {
-        let text = format!("{} (from {peer})", terse_detail(&event.text));
-        match self.fate(event) {
-            // The drop reason already names the fault.
-            Some(Kind::Loss | Kind::Corrupt) => {
-                self.decisive(event, format!("FAULT {text}"));
-            }
-            Some(fate) => self.decisive(event, format!("{}, ✗ {text}", self.label(fate))),
-            None => self.push_by_origin(event, format!("✗ {text}")),
-        }
-    }
-
-    fn label(&self, fault: &Kind) -> String {
-        format!("FAULT {}", describe_with(fault, |node| self.name(node).to_owned()))
-    }
-
-    /// Returns the fault that affected this message, if any.
-    fn fate(&mut self, event: &TraceEvent) -> Option<&'a Kind> {
-        let kinds = self.fates.of_message(event);
-        let times = match kinds {
-            [] => return None,
-            _ => self.arrived.entry(address(event)?).or_default(),
-        };
-        *times += 1;
-        let reason = event.dropped().map(|(reason, _)| reason);
-        kinds.iter().copied().find(|kind| match kind {
-            Kind::Loss => reason == Some(LOST),
-            Kind::Corrupt => matches!(reason, None | Some(CORRUPT)),
-            // Show the second arrival as the duplicate.
-            Kind::Duplicate { .. } => *times > 1,
-            _ => *times == 1 && !kinds.iter().any(|kind| matches!(kind, Kind::Duplicate { .. })),
-        })
-    }
-
-    /// Returns a rank if a slow link or slow sync delayed this event. The first event that each
-    /// fault delays is ranked `Vital`.
-    fn slowed(
-        &mut self,
-        event: &TraceEvent,
-        slow: impl Fn(&Kind) -> Option<(Duration, Duration)>,
-    ) -> Option<Rank> {
-        self.injected.iter_mut().find_map(|(id, (since, seen))| {
-            let (by, lasts) = slow(&self.faults.get(id)?.kind)?;
-            let late = *since + nanos(by);
-            let during = (late..=late + nanos(lasts)).contains(&event.at);
-            during.then(|| if std::mem::replace(seen, true) { Rank::Caused } else { Rank::Vital })
-        })
-    }
-
-    fn invoke(&mut self, event: &'a TraceEvent, about: &str) {
-        let to = event.origin.filter(|_| event.incarnation == 0);
-        let to = to.and_then(|origin| self.first_targets.get(&origin));
-        let to = to.filter(|to| !about.ends_with(&format!(" at {}", self.name(**to))));
-        let to = to.map_or(String::new(), |to| format!(" ─▶ {}", self.name(*to)));
-        // A protocol's messages and verdicts refer to a client's operation by its number.
-        let number = match event.origin {
-            Some(Origin::Call(call)) if event.incarnation == 0 && !self.has_syscalls => {
-                format!(" (call {call})")
-            }
-            _ => String::new(),
-        };
-        self.operation(event, format!("invoke {about}{to}{number}"));
-        if let (Some(Origin::Call(call)), false) = (event.origin, self.healed) {
-            let fates = self.fates.of_call(call);
-            self.client_faults.extend(fates.map(|(after, kind)| (event.at + after, event, kind)));
-            self.client_faults.sort_dyn_by_key(|(at, ..)| *at);
-        }
-    }
-
-    fn end(&mut self, event: &TraceEvent, text: String) {
-        self.client_faults.retain(|(_, call, _)| call.origin != event.origin);
-        self.operation(event, text);
-    }
-
-    /// Adds the lines for the client faults that are due by `now`.
-    fn add_client_faults(&mut self, now: u64) {
-        let due = self.client_faults.partition_point(|(at, ..)| *at <= now);
-        for (at, call, kind) in self.client_faults.drain(..due).collect::<Vec<_>>() {
-            if !matches!(kind, Kind::ClientCrash { .. }) {
-                self.again.extend(call.origin);
-            }
-            if !self.healed || !matches!(kind, Kind::ClientCrash { .. }) {
-                self.decisive(&TraceEvent { at, ..call.clone() }, self.label(kind));
-            }
-        }
     }
 }
 
-/// Returns whether the heal can end a fault before its planned time.
-fn has_length(fault: &Fault) -> bool {
-    use FaultKind::{Crash, Cut, Pause, PowerLoss, Reboot, SlowLink, SlowSync};
-    matches!(fault.kind.kind(), Crash | Cut | Pause | PowerLoss | Reboot | SlowLink | SlowSync)
+/// Returns whether two events happen on one machine at one time.
+fn is_simultaneous(one: &TraceEvent, other: &TraceEvent) -> bool {
+    one.at == other.at && one.node == other.node
 }
 
 /// Returns whether an event is part of a node's very first start, when it writes its initial state.
-fn is_initial_write(event: &TraceEvent) -> bool {
+pub(super) fn is_initial_write(event: &TraceEvent) -> bool {
     event.at == 0 && event.incarnation == 1 && event.origin == Some(Origin::Boot(event.node.0))
 }
 
@@ -497,6 +349,6 @@ pub(super) fn about(event: &TraceEvent) -> &str {
         EventKind::Drop => event.dropped().map_or("", |(_, about)| about),
         _ => &event.text,
     };
-    let end = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());
-    &text[..end]
+    let end = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    &text[..end.unwrap_or(text.len())]
 }

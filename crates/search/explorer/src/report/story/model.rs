@@ -1,16 +1,17 @@
-//! What the stages of a story pass to each other: its ranked lines, its style and its widths.
+//! What the stages of a story pass to each other: its ranked lines and its widths.
 
-use crate::run::term::Term;
 use world::{EventKind, TraceEvent};
 
-pub(super) const TIME_WIDTH: usize = 11;
-pub(super) const LINE_WIDTH: usize = 116;
+/// The width of a line's time.
+pub const TIME_WIDTH: usize = 11;
+/// The width of a whole line.
+pub const LINE_WIDTH: usize = 116;
 /// The width of a program's log line, whose message often comes after a long prefix.
-pub(super) const LOG_WIDTH: usize = 200;
+pub const LOG_WIDTH: usize = 200;
 
 /// The importance of a line. Later variants are hidden first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Rank {
+pub enum Rank {
     /// Faults, and the operations that the verdict cites. They are never hidden.
     Decisive,
     /// The damage of faults, and the clients' calls and results.
@@ -32,18 +33,25 @@ pub(super) enum Rank {
 
 /// A line of the story, before layout.
 #[derive(Clone)]
-pub(super) struct Line {
+pub struct Line {
     /// The index of the event that it starts with.
-    pub(super) event: usize,
-    pub(super) at: u64,
-    pub(super) node: usize,
-    pub(super) text: String,
+    pub event: usize,
+    /// Its virtual time, in nanoseconds.
+    pub at: u64,
+    /// The index of its machine.
+    pub node: usize,
+    /// Its text, without the time and the machine.
+    pub text: String,
     /// The name of its message, record or timer, for the summary of hidden lines.
-    pub(super) about: String,
-    pub(super) rank: Rank,
+    pub about: String,
+    /// Its importance.
+    pub rank: Rank,
     /// For a write or a sync, the verb with which `text` starts.
-    pub(super) verb: Option<&'static str>,
+    pub verb: Option<&'static str>,
 }
+
+/// A shown line (`Ok`), or a summary of hidden ones (`Err`).
+pub type Row = Result<Line, String>;
 
 impl Line {
     /// Returns the kind of the line's event. A client's fault has no event, and borrows the index
@@ -57,15 +65,4 @@ impl Line {
     pub(super) fn is_essential(&self) -> bool {
         self.rank <= Rank::Written
     }
-}
-
-/// What the story needs to know about its subject.
-#[derive(Clone, Copy)]
-pub(super) struct Style<'a> {
-    /// The names of the messages that are the first to be hidden.
-    pub(super) noise: &'a [&'a str],
-    /// The notation that the legend explains.
-    pub(super) terms: &'a [Term],
-    /// Whether the events are system calls, as opposed to the effects of a `Node`.
-    pub(super) has_syscalls: bool,
 }

@@ -6,7 +6,7 @@ use world::TraceEvent;
 use world::parts::Tag;
 
 /// Returns whether a run has a node that is a program.
-pub(crate) fn has_programs(events: &[TraceEvent]) -> bool {
+pub fn has_programs(events: &[TraceEvent]) -> bool {
     events.iter().any(|event| event.tag() == Some(Tag::Program))
 }
 
@@ -65,7 +65,7 @@ pub fn time(nanos: u64) -> String {
 }
 
 /// Cuts a text to a width, visibly.
-pub(crate) fn clip(text: &str, width: usize) -> String {
+pub fn clip(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
     }

@@ -3,7 +3,7 @@
 use super::case;
 use super::pair::{Pair, Pairs};
 use checkers::{Anomaly, Verdict};
-use explorer::engine::{Purpose, Traced};
+use explorer::engine::{Properties, Purpose, Traced};
 use explorer::{AnyScenario, Counterexample, Engine, Outcome, Record, Repro, Run, Shape};
 use std::path::Path;
 use std::sync::Arc;
@@ -36,8 +36,8 @@ impl Engine for Forking {
         true
     }
 
-    fn sees_syscalls(&self) -> bool {
-        true
+    fn properties(&self) -> Properties {
+        Properties { has_costly_runs: true, ..Properties::default() }
     }
 
     fn has_snapshots(&self) -> bool {

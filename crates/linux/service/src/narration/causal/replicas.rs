@@ -4,9 +4,10 @@
 //! the servers' logs say that. No verdict depends on these words. Next comes which machine has
 //! served the operations that the verdict cites. The members' messages to each other come last.
 
-use super::{Chooser, Reason, is_operation, without_digits};
+use super::{Chooser, Reason, is_operation};
+use crate::narration::without_digits;
+use explorer::story::parts::FxHashSet;
 use history::sort::SortIndirectly as _;
-use rustc_hash::FxHashSet;
 use world::EventKind;
 use world::parts::Tag;
 
@@ -23,7 +24,7 @@ const RESULTS: [&str; 7] = [
 ];
 const STEPS: [&str; 4] = ["leader", "elect", "promot", "failover"];
 
-/// The most such lines of a story, and the most between two faults.
+/// The most such lines of a trace, and the most between two faults.
 const MAX_LINES: usize = 8;
 const MAX_PER_FAULT: usize = 2;
 /// The most cited operations whose servers are shown.
@@ -85,7 +86,7 @@ impl Chooser<'_> {
             counts[candidate.faults] <= MAX_PER_FAULT
         });
         for Candidate { relevance, line, .. } in candidates.into_iter().take(MAX_LINES) {
-            // A story that is not shrunk has more context than lines, so a result must come first.
+            // A trace that is not shrunk has more context than lines, so a result must come first.
             let reason =
                 if relevance == Relevance::Result { Reason::Election } else { Reason::Change };
             self.promote([line], reason);
@@ -109,11 +110,11 @@ impl Chooser<'_> {
         }
     }
 
-    /// Gives the undecoded messages between the members of a group the last place, if the story
+    /// Gives the undecoded messages between the members of a group the last place, if the trace
     /// cannot show all that it would like to.
     pub(super) fn demote_replication(&mut self, names: &[String]) {
         let wanted = self.reasons.iter().filter(|reason| **reason <= Reason::Step).count();
-        if wanted <= Reason::Step.room(self.is_decoded) {
+        if wanted <= Reason::Step.max_length(self.is_decoded) {
             return;
         }
 

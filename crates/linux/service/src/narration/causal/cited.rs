@@ -2,11 +2,11 @@
 //! those.
 //!
 //! An operation's result is only its client's opinion: `ok 3` may rest on the reply `{"code": 1}`.
-//! So the messages behind it are never hidden, however long the story is. An operation can send
+//! So the messages behind it are never hidden, however long the trace is. An operation can send
 //! many, and the last ones decide its result. Earlier ones compete for space like any other line.
 
 use super::{Chooser, Reason, is_operation};
-use crate::run::traced::{Intent, Meaning};
+use explorer::engine::{Intent, Meaning};
 use std::ops::Range;
 use world::EventKind;
 use world::parts::Tag;

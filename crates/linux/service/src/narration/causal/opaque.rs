@@ -1,14 +1,14 @@
-//! Decides which *opaque* messages a story shows: those of a protocol without a decoder.
+//! Decides which *opaque* messages a trace shows: those of a protocol without a decoder.
 //!
-//! Nothing says whether such a message changes data. So the story has all that follow the
+//! Nothing says whether such a message changes data. So the trace has all that follow the
 //! operations behind the failure, except the *idle* ones, which the system also sends by itself.
 //! For a broker, that leaves the publishes, deliveries and acknowledgments, without the pings.
 
 use super::decoded::{Interest, is_final};
 use super::{Chooser, Reason, is_message, is_operation};
-use crate::report::story::exchanges::BURST_GAP;
-use crate::report::story::words::{clip, servers};
-use rustc_hash::{FxHashMap, FxHashSet};
+use crate::narration::exchanges::BURST_GAP;
+use explorer::story::parts::{FxHashMap, FxHashSet, clip};
+use explorer::story::servers;
 use world::{EventKind, TraceEvent};
 
 /// A system is *quiet* this long after an operation, a fault or a start, in nanoseconds.
@@ -19,7 +19,7 @@ const MAX_KEEPALIVE: usize = 8;
 const MAX_WORD: usize = 20;
 /// How often a machine's messages of one shape are important, between two operations or faults.
 const MAX_SAME: usize = 2;
-/// The most lines by which opaque messages make a story longer.
+/// The most lines by which opaque messages make a trace longer.
 const MAX_EXTRA_LINES: usize = 12;
 /// The characters at the end of a line that are never cut. They say where its message went.
 const KEPT_END: usize = 44;
@@ -110,7 +110,7 @@ impl Chooser<'_> {
         }
     }
 
-    /// Returns how many lines longer than usual the story may be. Unlike a decoded reply,
+    /// Returns how many lines longer than usual the trace may be. Unlike a decoded reply,
     /// an opaque one cannot share the line of its request.
     pub(super) fn extra_lines(&self) -> usize {
         let is_change =

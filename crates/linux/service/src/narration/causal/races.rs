@@ -1,6 +1,6 @@
 //! Keeps the statements that may have decided a race, however many others a run has.
 //!
-//! A story usually prefers writes to reads. But a job queue can fill it with writes, while the bug
+//! A trace usually prefers writes to reads. But a job queue can fill it with writes, while the bug
 //! is one empty `SELECT`. So two kinds of statements come first:
 //!
 //! - those whose result differs from that in a serial run of the same operations
@@ -11,8 +11,8 @@
 
 use super::decoded::Interest;
 use super::{Chooser, Reason};
-use crate::report::story::exchanges::Placed;
-use crate::run::traced::Intent;
+use crate::narration::exchanges::Placed;
+use explorer::engine::Intent;
 use history::sort::SortIndirectly as _;
 use std::collections::BTreeMap;
 use world::EventKind;

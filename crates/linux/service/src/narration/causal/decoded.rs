@@ -1,19 +1,19 @@
-//! Decides which decoded requests, such as SQL statements and HTTP calls, a story shows.
+//! Decides which decoded requests, such as SQL statements and HTTP calls, a trace shows.
 //!
-//! An application can send hundreds of requests in a run, and a story has space for a few dozen.
+//! An application can send hundreds of requests in a run, and a trace has space for a few dozen.
 //! To follow a lost update, a reader needs the two `UPDATE`s, the `SELECT`s of the same table, and
 //! the bounds of their transactions, but neither a connection's setup nor a worker's polling.
 //!
 //! An *operation* is a call by one of the test's clients, and a *cause* is an operation that has
 //! probably led to the failure. Each line is attributed to operations by its time, which gives its
-//! [`Interest`]. From that and from what its request does, it gets a [`Reason`]. The parent module
-//! fills the story by reason, in this order: `Context`, `Race`, `Change`, `Dependency`, `Step`,
+//! [`Interest`]. From that and from what its request does, it gets a [`Reason`]. The module `rows`
+//! fills the trace by reason, in this order: `Context`, `Race`, `Change`, `Dependency`, `Step`,
 //! `Final`. It hides lines with `Reason::None`. No verdict depends on these rules.
 
 use super::{Chooser, Reason, is_message, is_operation};
-use crate::report::story::exchanges::Placed;
-use crate::run::traced::Intent;
-use rustc_hash::{FxHashMap, FxHashSet};
+use crate::narration::exchanges::Placed;
+use explorer::engine::Intent;
+use explorer::story::parts::{FxHashMap, FxHashSet};
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
@@ -72,7 +72,7 @@ struct Repetition {
     round: usize,
 }
 
-/// Counts repeated requests, so that a loop cannot take all lines of the story.
+/// Counts repeated requests, so that a loop cannot take all lines of the trace.
 #[derive(Default)]
 struct RepetitionCounter<'a> {
     retries: FxHashMap<RetryKey<'a>, usize>,

@@ -1,4 +1,4 @@
-//! Turns decoded requests into the lines of a story.
+//! Turns decoded requests into the lines of a trace.
 //!
 //! An *exchange* is a request, such as an SQL statement, with its reply. An *operation* is a call
 //! by one of the test's clients, and is *open* until it has a result. For each exchange, this
@@ -11,11 +11,10 @@
 //! 3. Where its reply goes ([`add_replies`]). It shares the request's line, unless that would hide
 //!    a wait or misstate the order of events.
 
-use super::model::{Line, Rank};
-use super::words::{clip, servers, time};
-use crate::run::traced::{Exchange, Intent};
+use explorer::engine::{Exchange, Intent};
+use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, clip};
+use explorer::story::{servers, time};
 use history::sort::SortIndirectly as _;
-use rustc_hash::{FxHashMap, FxHashSet};
 use world::{EventKind, TraceEvent};
 
 /// A longer pause between two requests ends a burst, in nanoseconds.
@@ -27,7 +26,7 @@ const REMINDER_WIDTH: usize = 50;
 /// How many characters of a reply belong to a [`Shape`]: enough for an HTTP status.
 const REPLY_PREFIX: usize = 3;
 
-/// An exchange with its place in the story.
+/// An exchange with its place in the trace.
 pub(super) struct Placed<'a> {
     pub(super) exchange: &'a Exchange,
     /// The request's line, which belongs to the machine that sent it.
@@ -60,7 +59,7 @@ struct Transfer {
     invoked: usize,
 }
 
-/// A line that the story shows, with its exchange if it is a decoded request.
+/// A line that the trace shows, with its exchange if it is a decoded request.
 pub(super) struct Chosen<'a> {
     pub(super) line: Line,
     pub(super) placed: Option<&'a Placed<'a>>,
@@ -263,7 +262,7 @@ fn periodic_shapes(
         let count = counts.entry(shapes.clone()).or_insert(0);
         *count += 1;
 
-        // Each operation may queue a job that writes later, and the story needs those jobs. So a
+        // Each operation may queue a job that writes later, and the trace needs those jobs. So a
         // burst that changes data must be more frequent than the operations explain.
         let explained = if burst.iter().any(Placed::changes_data) { operations + 1 } else { 1 };
         if *count > explained {
@@ -274,7 +273,7 @@ fn periodic_shapes(
     periodic
 }
 
-/// Where a story shows a reply.
+/// Where a trace shows a reply.
 enum ReplyPlace {
     /// On the request's line.
     Inline,

@@ -1,0 +1,61 @@
+//! Presents the run of a service or a program: its trace, and why it fails.
+//!
+//! `execution` records the events, in the process of the run. This module only reads them.
+//!
+//! - `lines`: the text and importance of each event
+//! - `exchanges`: the lines of decoded requests
+//! - `causal`: chooses the lines of a run with programs
+//! - `why`: explains a failure, with the moment from `certainty`
+
+mod causal;
+mod certainty;
+mod exchanges;
+mod lines;
+mod why;
+
+pub(crate) use why::explain;
+
+use explorer::engine::Traced;
+use explorer::story::MOST_LINES;
+use explorer::story::parts::{Layout, MAX_LOGS, has_programs, log_events, shorten};
+use world::{EventKind, Fault, TraceEvent};
+
+/// More log lines than this before the first call are a server's banner.
+const MAX_STARTUP_LOGS: usize = 3;
+
+/// Returns the lines of a run's trace. `names` has the name of each machine.
+pub(crate) fn trace(run: &Traced, faults: &[Fault], names: &[String]) -> Vec<String> {
+    let events = &run.record.events[..];
+    let lines = lines::lines(&run.record, faults, names);
+
+    if has_programs(events) {
+        let rows = causal::choose(lines, run, faults, names);
+        let layout = Layout { rows: &rows, events, names, logs: &[], omitted_logs: 0 };
+        // Columns would leave no space for decoded statements.
+        let is_decoded = !run.exchanges.is_empty();
+        return if is_decoded { layout.as_list(usize::MAX) } else { layout.with_whole_messages() };
+    }
+
+    // In-process nodes do little besides their work, so their lines are chosen by rank alone. The
+    // header takes one line.
+    let rows = shorten(lines, &[], names, MOST_LINES - 1);
+    let logs = log_events(events);
+    let omitted_logs = count_omitted(&logs, events);
+    Layout { rows: &rows, events, names, logs: &logs[omitted_logs..], omitted_logs }
+        .with_whole_messages()
+}
+
+/// Returns how many of the first log events a trace leaves out. `logs` has their indices.
+fn count_omitted(logs: &[usize], events: &[TraceEvent]) -> usize {
+    let first_call = events.iter().position(|event| event.what == EventKind::Invoke);
+    let startup = logs.partition_point(|index| Some(*index) < first_call);
+
+    // A banner says nothing about a failure that comes after the first call.
+    let banner = if startup > MAX_STARTUP_LOGS { startup } else { 0 };
+    logs.len().saturating_sub(MAX_LOGS).max(banner)
+}
+
+/// Returns what stays the same when a text is repeated with other numbers.
+fn without_digits(text: &str) -> String {
+    text.replace(|letter: char| letter.is_ascii_digit(), "")
+}

@@ -1,0 +1,101 @@
+//! Explains why a saved case of a service or a program fails.
+//!
+//! It runs the case without each of its parts, as for a protocol. But runs are expensive here, so
+//! it tries no milder faults, and records only one of the passing runs.
+
+use super::certainty::Continuations;
+use explorer::story::parts::clip;
+use explorer::subject::{FailingRun, Removal, Wording};
+use explorer::why::Nearest;
+use explorer::{Engine, Why};
+use history::sort::SortIndirectly as _;
+use world::{Edge, EventKind, Fault, Place, TraceEvent};
+
+/// A timed fault that follows a machine's action this soon was aimed at it, in nanoseconds.
+const AT_ONCE: u64 = 20_000;
+/// The most characters of the data that an action sends or writes.
+const ACTION_WIDTH: usize = 100;
+
+/// Explains a failing run. `is_slow` says whether its case runs programs.
+pub(crate) fn explain(run: FailingRun<'_>, engine: &dyn Engine, is_slow: bool) -> Why {
+    let mut removals = run.removals(&ServiceWording);
+    let nearest = nearest(&run, &removals);
+
+    removals.sort_dyn_by_key(|removal| removal.start.unwrap_or(usize::MAX));
+    let parts = removals.into_iter().map(|removal| removal.part).collect();
+
+    let continuations = Continuations::new(&run, engine, is_slow);
+    let (futures, turning) = continuations.map(Continuations::bisect).unwrap_or_default();
+
+    let FailingRun { anomaly, events, names, .. } = run;
+    Why { anomaly, parts, nearest, futures, turning, events, names }
+}
+
+/// Records the passing run that probably follows the failing one longest, preferably one with all
+/// calls. A run differs soon after the start of the part that it lacks, so the latest part wins.
+fn nearest(run: &FailingRun<'_>, removals: &[Removal]) -> Option<Nearest> {
+    let passing = removals.iter().filter_map(|removal| removal.passing.as_ref().zip(Some(removal)));
+    let (variant, _) =
+        passing.max_by_key(|(variant, removal)| (variant.keeps_calls, removal.start))?;
+    Some(run.compare(variant))
+}
+
+struct ServiceWording;
+
+impl Wording for ServiceWording {
+    /// A client that is a program chooses its operation during the run, so only its event has it.
+    fn operation(&self, planned: String, start: Option<&TraceEvent>) -> String {
+        start.map_or(planned, |event| event.text.clone())
+    }
+
+    fn fault(&self, run: &FailingRun<'_>, fault: &Fault) -> String {
+        let what = match (&fault.place, run.injection_of(fault)) {
+            (Place::Call(_), _) | (_, None) => run.describe(&fault.kind),
+            (place, Some(index)) => describe_injection(run, place, index),
+        };
+        run.locate(fault, &what)
+    }
+}
+
+/// Describes the fault at the event `index`, with the message or the system call that it hits.
+fn describe_injection(run: &FailingRun<'_>, place: &Place, index: usize) -> String {
+    let fault = &run.events[index];
+    let relation = match place {
+        Place::Message(_) => return format!("{}{}", fault.text, receiver(run, fault)),
+        Place::Effect { edge: Edge::During, .. } => "during or after",
+        _ => "after",
+    };
+
+    // An action from before the latest call has nothing to do with the fault.
+    let in_call =
+        run.events[..index].iter().rev().take_while(|event| event.what != EventKind::Invoke);
+    let is_timed = matches!(place, Place::At(_));
+    let action = in_call
+        .filter(|event| event.node == fault.node && (!is_timed || event.at + AT_ONCE >= fault.at))
+        .find_map(|event| describe_action(run, event));
+
+    match action {
+        Some(action) => format!("{}, {relation} {action}", fault.text),
+        None => fault.text.clone(),
+    }
+}
+
+/// Describes an event, if it is a system call at which a fault can be placed.
+fn describe_action(run: &FailingRun<'_>, event: &TraceEvent) -> Option<String> {
+    let verb = match event.what {
+        EventKind::Send | EventKind::Reply => "sending ",
+        EventKind::Persist => "writing ",
+        EventKind::Force => "syncing ",
+        EventKind::Mark if !event.is_log() => "",
+        _ => return None,
+    };
+
+    let (data, source_line) = event.text.rsplit_once(" · ").unwrap_or((&event.text, ""));
+    let at = if source_line.is_empty() { "" } else { " at " };
+    Some(format!("{verb}{}{}{at}{source_line}", clip(data, ACTION_WIDTH), receiver(run, event)))
+}
+
+/// Returns " to" and the receiver of an event's message, or nothing if it has none.
+fn receiver(run: &FailingRun<'_>, event: &TraceEvent) -> String {
+    event.peer.map(|peer| format!(" to {}", run.name(peer))).unwrap_or_default()
+}
