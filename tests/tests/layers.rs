@@ -100,8 +100,17 @@ fn service_is_layered() {
         "connections",
     ];
     let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
-    let api =
-        ["trial", "scripted", "real_servers", "driver", "engine", "report", "advice", "subject"];
+    let api = [
+        "machine",
+        "trial",
+        "scripted",
+        "real_servers",
+        "driver",
+        "engine",
+        "report",
+        "advice",
+        "subject",
+    ];
     assert_layered("linux/service", &[&base[..], &cases, &api].concat(), &[]);
 }
 

@@ -17,6 +17,21 @@ thread_local! {
 /// `connect` opens a connection. If it fails, the operation has had no effect. `ask` performs one
 /// operation. After a [`Failure::Info`], a timeout or a crash of the client, the connection is
 /// closed, and the next operation opens another.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use service::{Client, Trial, keep_connection};
+/// # use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::TcpStream};
+/// # async fn test(trial: Trial) {
+/// let connect = async |client: Client| Ok(TcpStream::connect(client.server).await?);
+/// let add = async |stream: &mut TcpStream, amount: u8| {
+///     stream.write_u8(amount).await?;
+///     Ok(stream.read_u64().await?)
+/// };
+/// let history = trial.clients(3, || 1..10u8, keep_connection(connect, add)).await;
+/// # }
+/// ```
 pub fn keep_connection<C: 'static, Op: 'static, Ret>(
     connect: impl AsyncFn(Client) -> Result<C, Failure> + Send + Sync + 'static,
     ask: impl AsyncFn(&mut C, Op) -> Result<Ret, Failure> + Send + Sync + 'static,
@@ -25,7 +40,8 @@ pub fn keep_connection<C: 'static, Op: 'static, Ret>(
     move |client, op| {
         let code = code.clone();
         Box::pin(async move {
-            let ((connect, ask), server) = (&*code, client.server);
+            let (connect, ask) = &*code;
+            let server = client.server;
             let mut connection = match take_idle(server) {
                 Some(connection) => connection,
                 None => match connect(client).await {

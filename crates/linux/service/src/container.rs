@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 /// A container image, and the settings that override its own, as the flags of `docker run` do.
 ///
+/// # Examples
+///
 /// ```no_run
 /// # use service::{Container, Trial};
 /// # async fn body(trial: Trial) {

@@ -20,6 +20,10 @@
     expect(dead_code, unused_imports, reason = "no case can run on this platform")
 )]
 
+// The API documentation shows `impl` blocks in the order of their modules, so these come first.
+mod machine;
+pub mod trial;
+
 mod advice;
 mod connections;
 mod container;
@@ -50,7 +54,6 @@ pub mod scenario;
 mod scripted;
 mod sequence;
 mod subject;
-pub mod trial;
 mod workload;
 
 /// The type-erased form in which cases store a test's operations.

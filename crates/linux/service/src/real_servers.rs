@@ -3,12 +3,15 @@
 
 use crate::container::Container;
 use crate::execution;
-use crate::trial::{Client, Machine};
+use crate::machine::Machine;
+use crate::workload::Client;
 use std::borrow::Borrow;
 use std::io;
 use std::path::Path;
 use std::process::{Command, Output};
 
+/// # Setup, commands and readiness
+///
 /// Commands run as [`Machine::run`] runs a program: in the machine's folder, and without the test's
 /// environment variables.
 impl Machine {
@@ -21,6 +24,19 @@ impl Machine {
     ///
     /// Its real time does not count against the test's `deadline_s`. It has a limit of its own,
     /// which is 15 times as long.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use service::Trial;
+    /// # use std::process::Command;
+    /// # async fn test(trial: Trial) {
+    /// let database = trial.node("db");
+    /// let mut initdb = Command::new("initdb");
+    /// initdb.args(["-D", "data", "--no-sync"]);
+    /// database.setup(initdb).await;
+    /// # }
+    /// ```
     pub async fn setup(&self, command: impl Borrow<Command>) {
         self.shared.set_up(self.id, command.borrow()).await;
     }
@@ -33,7 +49,7 @@ impl Machine {
     }
 
     /// Runs a command to its end, beside the machine's own process. Its output also appears in the
-    /// story. A crash of the machine kills it, and so does dropping the future.
+    /// trace. A crash of the machine kills it, and so does dropping the future.
     ///
     /// # Errors
     /// If the machine is down.
@@ -60,12 +76,14 @@ impl Client {
     /// has no disk, so the command starts in `/tmp`.
     ///
     /// # Errors
-    /// If this is called outside a trial.
+    /// If this is called outside a service test.
     pub async fn exec(&self, command: impl Borrow<Command>) -> io::Result<Output> {
         execution::exec_here(command.borrow()).await
     }
 }
 
+/// # Containers
+///
 /// These need the feature `images`, which is on by default.
 impl Machine {
     /// Gives the machine an image's files as its root. Call this before the machine runs anything.

@@ -1,4 +1,4 @@
-//! The API for scripted scenarios: faults and calls that a test's body makes itself.
+//! The API for scripts: faults and calls that a test function makes itself.
 
 use crate::evidence::Fact;
 use crate::execution::{self, SharedRun};
@@ -20,8 +20,8 @@ use world::parts::{Breakage, LookupFault, Phase};
 const TRIES: u32 = 20;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// A client that the test's body directs, and the history of all calls. [`Trial::script`] creates
-/// it.
+/// A client that the test function directs, and the history of all calls. [`Trial::script`] creates
+/// it, and has an example.
 ///
 /// Its calls come from a machine that no partition affects, so they reach any node that is up.
 pub struct Script<Op, Ret> {
@@ -97,13 +97,39 @@ where
     }
 }
 
-/// Scripted scenarios. A scripted fault lasts until the body ends it, or calls [`Trial::heal`].
+/// # Scripts
+///
+/// A scripted fault lasts until the test ends it, or calls [`Trial::heal`].
 impl Trial {
-    /// Returns a client whose calls the body makes one by one. `ask` performs an operation, as for
+    /// Returns a client whose calls the test makes one by one. `ask` performs an operation, as for
     /// [`clients`](Self::clients).
+    ///
+    /// Generated faults are added to the scripted ones, unless the test has `faults = "none"`.
     ///
     /// # Panics
     /// If it was called before, or after `clients`.
+    ///
+    /// # Examples
+    ///
+    /// An acknowledged write must survive a power loss:
+    ///
+    /// ```no_run
+    /// # use service::{Client, Failure, Trial};
+    /// # #[derive(Debug, serde::Serialize, serde::Deserialize)]
+    /// # enum Op { Add(u8), Read }
+    /// # async fn ask(_: Client, _: Op) -> Result<u64, Failure> { Ok(0) }
+    /// # async fn serve(_: std::net::SocketAddr) {}
+    /// # async fn test(trial: Trial) {
+    /// let server = trial.node("server");
+    /// server.serve(serve);
+    /// let script = trial.script(ask);
+    /// assert_eq!(script.call(&server, Op::Add(5)).await, Ok(5));
+    ///
+    /// server.cut_power();
+    /// trial.heal().await;
+    /// assert_eq!(script.call_each([&server], Op::Read).await, [Ok(5)]);
+    /// # }
+    /// ```
     pub fn script<Op, Ret, F, Fut>(&self, ask: F) -> Script<Op, Ret>
     where
         Op: Serialize + DeserializeOwned + Debug + 'static,
@@ -144,6 +170,19 @@ impl Trial {
     }
 
     /// Drops all packets between two machines, until [`repair`](Self::repair).
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use service::Trial;
+    /// # use std::time::Duration;
+    /// # async fn test(trial: Trial) {
+    /// let replicas = trial.nodes("replica", 3..=3);
+    /// trial.partition(&replicas[0], &replicas[1]);
+    /// tokio::time::sleep(Duration::from_secs(10)).await; // takes no real time
+    /// trial.repair(&replicas[0], &replicas[1]);
+    /// # }
+    /// ```
     pub fn partition(&self, a: &Machine, b: &Machine) {
         self.shared.act_on_links(a.id, Some(b.id), LinkAction::Cut);
     }
@@ -170,10 +209,29 @@ impl Trial {
     }
 }
 
-/// Scripted faults. Each lasts until the body ends it, or calls [`Trial::heal`].
+/// # Scripted faults
+///
+/// Each lasts until the test ends it, or calls [`Trial::heal`].
 impl Machine {
     /// Kills the machine's process, which stays down until [`restart`](Self::restart). Its file
     /// writes are kept.
+    ///
+    /// # Examples
+    ///
+    /// A crash at the line where the service calls `mark("snapshot written")`:
+    ///
+    /// ```no_run
+    /// # use service::Trial;
+    /// # async fn serve(_: std::net::SocketAddr) {}
+    /// # async fn test(trial: Trial) {
+    /// let server = trial.node("server");
+    /// server.serve(serve);
+    ///
+    /// server.wait_for_mark("snapshot written").await;
+    /// server.crash();
+    /// server.restart();
+    /// # }
+    /// ```
     pub fn crash(&self) {
         self.shared.act_on_machine(self.id, MachineAction::Crash);
     }
@@ -208,7 +266,7 @@ impl Machine {
     }
 
     /// Partitions the machine from all other nodes, until [`rejoin`](Self::rejoin). Clients still
-    /// reach it, and so does a body that is [its own client](Trial::client), unless there is no
+    /// reach it, and so does a test that is [its own client](Trial::client), unless there is no
     /// other node.
     pub fn isolate(&self) {
         self.shared.act_on_links(self.id, None, LinkAction::Cut);
@@ -229,14 +287,16 @@ impl Machine {
     /// line. This searches the output since the program started, or since the previous wait.
     ///
     /// # Panics
-    /// If the machine runs a closure, whose output is not captured.
+    /// If the machine runs an in-process node, whose output is not captured.
     pub async fn wait_for_output(&self, text: &str) -> String {
         self.shared.await_output(self.id, text).await
     }
 }
 
-/// Scripted faults on connections, names, clocks and deployments. Those on connections hit the
-/// machine's connections with `peer`, or with any machine or client if that is `None`.
+/// # Scripted faults on connections, names, clocks and deployments
+///
+/// Those on connections hit the machine's connections with `peer`, or with any machine or client if
+/// that is `None`.
 impl Machine {
     /// Resets the open connections. Both ends keep running.
     pub fn reset_connections(&self, peer: Option<&Self>) {

@@ -15,6 +15,21 @@ thread_local! {
 /// and so on. Long workloads need that for unique values, and to move on to new keys.
 ///
 /// Shrinking removes such operations one by one, but does not simplify them.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use service::{Client, Failure, Trial, sequence};
+/// # use proptest::prelude::{Just, prop_oneof};
+/// # #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+/// # enum Op { Read, Write(u32) }
+/// # async fn ask(_: Client, _: Op) -> Result<u32, Failure> { Ok(0) }
+/// # async fn test(trial: Trial) {
+/// // Each write has a value of its own, so a read shows which write it has seen.
+/// let ops = || sequence(|nth| prop_oneof![Just(Op::Read), Just(Op::Write(nth))]);
+/// let history = trial.clients(3, ops, ask).await;
+/// # }
+/// ```
 pub fn sequence<S: Strategy>(nth: impl Fn(u32) -> S) -> impl Strategy<Value = S::Value> {
     WAS_CREATED.set(true);
     Sequence { nth, next: Cell::new(0) }

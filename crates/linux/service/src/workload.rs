@@ -1,4 +1,4 @@
-//! What a test's body gives to a run: its clients, their operations, and its scripted faults.
+//! What a test function gives to a run: its clients, their operations, and its scripted faults.
 
 use explorer::Data;
 use history::Event;
@@ -13,6 +13,21 @@ use std::sync::Arc;
 use world::case::MAX_CLIENTS;
 
 /// A simulated client, with the addresses of the servers.
+///
+/// [`Trial::clients`](crate::Trial::clients) passes one to the code that performs an operation.
+/// That code runs on the client's own machine, and can use any client library.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use service::{Client, Failure};
+/// # use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::TcpStream};
+/// async fn add(client: Client, amount: u8) -> Result<u64, Failure> {
+///     let mut stream = TcpStream::connect(client.server).await?;
+///     stream.write_u8(amount).await?;
+///     Ok(stream.read_u64().await?)
+/// }
+/// ```
 #[derive(Clone, Debug)]
 pub struct Client {
     /// The client's number, counted from 0.
@@ -23,8 +38,31 @@ pub struct Client {
     pub servers: Vec<SocketAddr>,
 }
 
-/// Why an operation has no answer. `?` turns any error into [`Failure::Info`], which is always
-/// safe. Return [`Failure::Fail`] only if the operation had no effect and never will.
+/// The reason why a client's operation has no result.
+///
+/// A failure is no violation, because a fault may have caused it. It tells the checker whether the
+/// operation can have taken effect. `?` turns any error into [`Failure::Info`], which is always
+/// safe, but lets the checker find less. Return [`Failure::Fail`] only if the operation has had no
+/// effect and never will: a wrong `Fail` gives a false violation.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use service::{Client, Failure};
+/// # use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::TcpStream};
+/// async fn withdraw(client: Client, amount: u8) -> Result<(), Failure> {
+///     // Without a connection, the server cannot have seen the request.
+///     let connection = TcpStream::connect(client.server).await;
+///     let mut stream = connection.map_err(|error| Failure::Fail(error.to_string()))?;
+///
+///     // After an error here, the server may or may not have applied it.
+///     stream.write_u8(amount).await?;
+///     match stream.read_u8().await? {
+///         b'y' => Ok(()),
+///         _ => Err(Failure::Fail("insufficient funds".into())),
+///     }
+/// }
+/// ```
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Failure {
     /// The operation has no effect, now or later. The text is the reason.
@@ -92,6 +130,7 @@ impl ChangeKind {
     }
 }
 
+/// A boxed future of the test's own code.
 pub(crate) type Task<T> = Pin<Box<dyn Future<Output = T>>>;
 
 /// A function that starts one incarnation of a node. Its future returns why the node exited.
@@ -171,10 +210,12 @@ impl Workload {
     }
 }
 
+/// Erases the type of an operation, or panics if a case file could not store it.
 pub(crate) fn to_data<Op: Serialize + DeserializeOwned + Debug>(op: &Op) -> Data {
     Data::of(op).unwrap_or_else(|why| panic!("an operation cannot be saved in a case file: {why}"))
 }
 
+/// A scripted fault on one machine, or its end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MachineAction {
     Crash,
@@ -185,6 +226,7 @@ pub(crate) enum MachineAction {
     Wipe,
 }
 
+/// A scripted fault on the links between machines, or its end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LinkAction {
     Cut,

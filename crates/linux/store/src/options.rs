@@ -18,6 +18,34 @@ pub(crate) struct Contract {
 }
 
 /// A crash test of one store. Return it from a function with `#[tribunal::test]`.
+///
+/// Create it with [`key_value`](Self::key_value) or [`log`](Self::log). The other methods say what
+/// the store promises, and how large its workloads are.
+///
+/// # Examples
+///
+/// `MyStore` implements [`KeyValue`], as the page of the module `tribunal::store` shows.
+///
+/// ```no_run
+/// # use std::path::Path;
+/// # use store::{Batch, KeyValue, Result};
+/// # struct MyStore;
+/// # impl KeyValue for MyStore {
+/// #     fn open(_: &Path) -> Result<Self> { Ok(Self) }
+/// #     fn apply(&mut self, _: &Batch) -> Result { Ok(()) }
+/// #     fn sync(&mut self) -> Result { Ok(()) }
+/// #     fn read(&mut self, _: &[u8]) -> Result<Option<Vec<u8>>> { Ok(None) }
+/// # }
+/// # mod tribunal { pub use store; }
+/// use tribunal::store::Sweep;
+///
+/// # /*
+/// #[tribunal::test]
+/// # */
+/// fn survives_crashes() -> Sweep {
+///     Sweep::key_value::<MyStore>().workloads(10).batches(20)
+/// }
+/// ```
 #[derive(Clone, Debug)]
 #[must_use = "a sweep runs only if its test returns it"]
 pub struct Sweep {
@@ -37,11 +65,42 @@ pub struct Sweep {
 
 impl Sweep {
     /// Creates a sweep of a key-value store.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use std::path::Path;
+    /// # use store::{Batch, KeyValue, Result};
+    /// # struct MyStore;
+    /// # impl KeyValue for MyStore {
+    /// #     fn open(_: &Path) -> Result<Self> { Ok(Self) }
+    /// #     fn apply(&mut self, _: &Batch) -> Result { Ok(()) }
+    /// #     fn sync(&mut self) -> Result { Ok(()) }
+    /// #     fn read(&mut self, _: &[u8]) -> Result<Option<Vec<u8>>> { Ok(None) }
+    /// # }
+    /// # use store::Sweep;
+    /// let sweep = Sweep::key_value::<MyStore>();
+    /// ```
     pub fn key_value<S: KeyValue>() -> Self {
         Self::new(|directory| Ok(Box::new(Keyed(S::open(directory)?))), false)
     }
 
     /// Creates a sweep of a log.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use std::path::Path;
+    /// # use store::{Log, Result, Sweep};
+    /// # struct MyLog;
+    /// # impl Log for MyLog {
+    /// #     fn open(_: &Path) -> Result<Self> { Ok(Self) }
+    /// #     fn append(&mut self, _: &[Vec<u8>]) -> Result { Ok(()) }
+    /// #     fn sync(&mut self) -> Result { Ok(()) }
+    /// #     fn read(&mut self) -> Result<Vec<Vec<u8>>> { Ok(Vec::new()) }
+    /// # }
+    /// let sweep = Sweep::log::<MyLog>();
+    /// ```
     pub fn log<L: Log>() -> Self {
         Self::new(|directory| Ok(Box::new(Logged(L::open(directory)?))), true)
     }
@@ -77,6 +136,16 @@ impl Sweep {
     ///
     /// # Panics
     /// If it is not from 1 to 500.
+    ///
+    /// # Examples
+    ///
+    /// A longer search, as for a nightly test:
+    ///
+    /// ```no_run
+    /// # fn test(sweep: store::Sweep) -> store::Sweep {
+    /// sweep.workloads(10).batches(20)
+    /// # }
+    /// ```
     #[track_caller]
     pub fn batches(self, batches: u32) -> Self {
         assert!((1..=500).contains(&batches), "batches: expected 1 to 500");
@@ -88,6 +157,16 @@ impl Sweep {
     ///
     /// # Panics
     /// If it is not from 1 to 6.
+    ///
+    /// # Examples
+    ///
+    /// For a store in which only single writes are atomic:
+    ///
+    /// ```no_run
+    /// # fn test(sweep: store::Sweep) -> store::Sweep {
+    /// sweep.max_batch(1)
+    /// # }
+    /// ```
     #[track_caller]
     pub fn max_batch(self, max_batch: u8) -> Self {
         assert!((1..=KEYS).contains(&max_batch), "max_batch: expected 1 to {KEYS}");
@@ -108,6 +187,16 @@ impl Sweep {
     /// Sets the most bytes that a long workload writes to make the store rotate, compact and reuse
     /// its files. The default is 4 MiB, and 0 leaves that workload out. It has at most 900 batches,
     /// so a large value needs a large [`max_value`](Self::max_value) too.
+    ///
+    /// # Examples
+    ///
+    /// For a store that first compacts its files at 32 MiB:
+    ///
+    /// ```no_run
+    /// # fn test(sweep: store::Sweep) -> store::Sweep {
+    /// sweep.growth(64 << 20).max_value(1 << 20)
+    /// # }
+    /// ```
     pub fn growth(self, bytes: u64) -> Self {
         Self { growth: bytes, ..self }
     }
@@ -116,6 +205,16 @@ impl Sweep {
     ///
     /// With `false`, it may lose any number of its latest batches whenever it is reopened. It must
     /// still open, and hold a state that it once had.
+    ///
+    /// # Examples
+    ///
+    /// For a cache, which may lose writes but must still open:
+    ///
+    /// ```no_run
+    /// # fn test(sweep: store::Sweep) -> store::Sweep {
+    /// sweep.durable(false)
+    /// # }
+    /// ```
     pub fn durable(self, is_durable: bool) -> Self {
         Self { contract: Contract { is_durable, ..self.contract }, ..self }
     }
@@ -150,6 +249,16 @@ impl Sweep {
 
     /// Ignores the failures whose signature contains `text`, such as `"cannot create"`. The
     /// report still counts them. Call this once for each known failure.
+    ///
+    /// # Examples
+    ///
+    /// A known failure should not hide the others:
+    ///
+    /// ```no_run
+    /// # fn test(sweep: store::Sweep) -> store::Sweep {
+    /// sweep.ignore("cannot create")
+    /// # }
+    /// ```
     #[doc(alias = "except")]
     pub fn ignore(mut self, text: &str) -> Self {
         self.ignored.push(text.to_owned());
@@ -163,6 +272,16 @@ impl Sweep {
     }
 
     /// Makes the test pass only if it finds a failure whose signature contains `text`.
+    ///
+    /// # Examples
+    ///
+    /// To check that the test can fail, run it on the store with its syncs turned off:
+    ///
+    /// ```no_run
+    /// # fn test(sweep: store::Sweep) -> store::Sweep {
+    /// sweep.expect_failure("lost write")
+    /// # }
+    /// ```
     pub fn expect_failure(self, text: &str) -> Self {
         Self { expected: Some(text.to_owned()), ..self }
     }

@@ -53,6 +53,8 @@ const MIN_SCHEDULED_CALLS: u16 = 4;
 /// runs.
 pub struct Served;
 
+// Users' pages of `Node` and `Scenario` would list these types, which no test needs.
+#[doc(hidden)]
 impl Node for Served {
     type Config = Config;
     type Op = Data;
@@ -192,6 +194,7 @@ impl Service {
     }
 }
 
+#[doc(hidden)]
 impl Scenario for Service {
     type Node = Served;
 
