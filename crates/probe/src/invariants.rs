@@ -23,7 +23,13 @@ static HAS_FILE: OnceLock<bool> = OnceLock::new();
 /// Checks that all machines have one value for each key, for the whole run.
 ///
 /// Keys and values are compared by their `Debug` text, so that must not depend on the order of a
-/// `HashMap`. A failure has the signature `invariant / NAME`, and its story shows both calls.
+/// `HashMap`. A failure has the signature `invariant / NAME`, and its trace shows both calls.
+///
+/// Call it only for what is final, such as a committed entry, or a correct service fails.
+///
+/// # Examples
+///
+/// Production code calls this through the crate `probe`, so that `tribunal` stays a dev-dependency.
 ///
 /// ```
 /// # let (index, term, leader) = (7, 2, "server-1");
@@ -44,6 +50,8 @@ pub fn agree(name: &str, key: impl Debug, value: impl Debug) {
 ///
 /// Call this after the value is durable, and again after loading it. Arrays are ordered by their
 /// first difference. A machine whose disk is wiped starts afresh.
+///
+/// # Examples
 ///
 /// ```
 /// # let (term, index) = (2, 7);

@@ -25,8 +25,19 @@ static HANDLER: OnceLock<Handler> = OnceLock::new();
 
 /// Records that the code has reached a point of interest, such as a recovery path.
 ///
-/// A trial's report counts the cases that reached each label, and a failure's story shows the
+/// A test's report counts the cases that reached each label, and a failure's trace shows the
 /// marks. `#[tribunal::test(marks = ["…"])]` requires that some case reaches one.
+///
+/// # Examples
+///
+/// Production code calls this through the crate `probe`, so that `tribunal` stays a dev-dependency.
+///
+/// ```
+/// # let log = [1];
+/// if !log.is_empty() {
+///     probe::mark("recovered from the log");
+/// }
+/// ```
 #[inline]
 #[doc(alias("sometimes", "reachable"))]
 pub fn mark(label: &str) {
@@ -38,9 +49,18 @@ pub fn mark(label: &str) {
 /// Returns whether to take a rare but legal path, such as a tiny buffer, a delay or an error that
 /// callers must handle.
 ///
-/// Each case of a trial enables some sites, and an enabled site returns `true` for some of its
-/// calls. It returns `false` outside a trial, outside a node, and after the faults have ended.
+/// Each case of a test enables some sites, and an enabled site returns `true` for some of its
+/// calls. It returns `false` outside a test, outside a node, and after the faults have ended.
 /// Saved cases refer to the site by its name.
+///
+/// # Examples
+///
+/// Production code calls this through the crate `probe`, so that `tribunal` stays a dev-dependency.
+///
+/// ```
+/// let batch_size = if probe::buggify("tiny batch") { 1 } else { 1000 };
+/// assert_eq!(batch_size, 1000); // outside a test
+/// ```
 #[inline]
 #[must_use]
 #[doc(alias("failpoint", "fail_point"))]

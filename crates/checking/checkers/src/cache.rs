@@ -23,7 +23,8 @@ use std::time::Duration;
 /// A cache checker for clients `C` and keys `K`.
 ///
 /// ```
-/// use checkers::cache::Cache;
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::cache::Cache;
 /// use std::time::Duration;
 ///
 /// let mut cache = Cache::new();

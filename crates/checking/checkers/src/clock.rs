@@ -17,7 +17,8 @@ use std::fmt::Debug;
 /// A clock condition checker for nodes `N` that issue timestamps `S`.
 ///
 /// ```
-/// use checkers::clock::Clock;
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::clock::Clock;
 ///
 /// let mut clock = Clock::new();
 /// clock.happened("ann", (5, "ann")).unwrap();

@@ -29,7 +29,8 @@ use std::fmt::{self, Debug};
 /// name an account by its `Debug` output.
 ///
 /// ```
-/// use checkers::conservation::Ledger;
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::conservation::Ledger;
 ///
 /// let mut ledger = Ledger::new([("ann", 10), ("bob", 0)]);
 /// ledger.change("ann", -7).unwrap();

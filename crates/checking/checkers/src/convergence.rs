@@ -25,7 +25,8 @@ use std::fmt::Debug;
 /// A convergence checker for replicas `N`, keys `K` and totally ordered versions `V`.
 ///
 /// ```
-/// use checkers::convergence::Convergence;
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::convergence::Convergence;
 ///
 /// let mut sync = Convergence::new(["n1", "n2"]);
 /// sync.written("k", 1);

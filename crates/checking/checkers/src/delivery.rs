@@ -37,7 +37,8 @@ use std::fmt::Debug;
 /// output.
 ///
 /// ```
-/// use checkers::delivery::Delivery;
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::delivery::Delivery;
 ///
 /// let mut queue = Delivery::exactly_once();
 /// queue.sent("order 1", Some("ann"));

@@ -39,7 +39,8 @@ pub enum Answer<R> {
 /// An idempotency checker for keys `K`, request fingerprints `F` and results `R`.
 ///
 /// ```
-/// use checkers::idempotency::{Answer, Idempotency};
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::idempotency::{Answer, Idempotency};
 ///
 /// let mut keys = Idempotency::new();
 /// keys.asked("k1", "pay 5");

@@ -9,11 +9,16 @@ use std::marker::PhantomData;
 /// A sequential specification: the correct results when operations run one at a time.
 ///
 /// The central method is [`Model::step`], which decides whether an operation and its observed
-/// result are possible in a state, and returns the next state. For example, here is a semaphore
-/// with three permits that reuses its protocol's operation and result types:
+/// result are possible in a state, and returns the next state. Only `key`, `initial` and `step` are
+/// required. [`linearizable`](crate::linearizable()) checks a history against the model.
+///
+/// # Examples
+///
+/// A semaphore with three permits, which reuses the operation and result types of its test:
 ///
 /// ```
-/// use checkers::{Model, linearizable};
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::{Model, linearizable};
 /// # use history::{Actor, Event, History, What};
 ///
 /// #[derive(Debug, PartialEq)]

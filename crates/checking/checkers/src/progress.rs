@@ -18,7 +18,8 @@ use std::time::Duration;
 /// anomaly class such as `in doubt`, `queue not drained` or `lock never free`.
 ///
 /// ```
-/// use checkers::progress::Progress;
+/// # mod tribunal { pub use checkers; }
+/// use tribunal::checkers::progress::Progress;
 /// use std::time::Duration;
 ///
 /// let second = Duration::from_secs;

@@ -5,7 +5,31 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt;
 
-/// The result of checking a property.
+/// The result of checking a property. A service's test function and a scenario's checks return one.
+///
+/// An unknown verdict fails a test too, so that it cannot be mistaken for a pass.
+///
+/// # Examples
+///
+/// A check of your own, over the clients' history:
+///
+/// ```
+/// # mod tribunal { pub mod prelude { pub use {checkers::Verdict, history::{History, Outcome}}; } }
+/// use std::collections::BTreeSet;
+/// use tribunal::prelude::{History, Outcome, Verdict};
+///
+/// fn tickets_are_unique<Op>(history: &History<Op, u64>) -> Verdict {
+///     let mut given = BTreeSet::new();
+///     for operation in history.operations() {
+///         if let Outcome::Ok(ticket) = operation.outcome
+///             && !given.insert(ticket)
+///         {
+///             return Verdict::violated("tickets", "given twice", format!("ticket {ticket}"));
+///         }
+///     }
+///     Verdict::Holds
+/// }
+/// ```
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[must_use = "a verdict that is dropped cannot fail a test"]
@@ -68,6 +92,17 @@ impl fmt::Display for Anomaly {
 
 impl Verdict {
     /// Creates a `Violated` verdict.
+    ///
+    /// `checker / class` is the failure's signature, which shrinking preserves. So keep values and
+    /// node ids out of those two, and put them in `message`.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use checkers::Verdict;
+    /// let verdict = Verdict::violated("bank", "money lost", "the total is 170, and not 200");
+    /// assert_eq!(verdict.anomaly().unwrap().signature(), "bank / money lost");
+    /// ```
     pub fn violated(
         checker: impl Into<Cow<'static, str>>,
         class: impl Into<Cow<'static, str>>,

@@ -17,55 +17,51 @@ use syn::{
 
 /// Runs a test in simulation, once for each of many seeds.
 ///
-/// A function without arguments, async or not, is an ordinary test: this attribute replaces
-/// `#[test]` or `#[tokio::test]`. It gets virtual time, simulated sockets and files, and seeded
-/// threads. It gets no faults, unless it lists `pause` or `delay`. With `#[should_panic]`, it must
-/// panic under every seed.
+/// The function's signature selects the kind of test:
 ///
-/// `async fn name(trial: Trial)` tests a service, in a simulation that crashes, partitions and
-/// pauses its nodes. See `tribunal::service`. Both kinds may return a `Result`.
+/// | function | kind of test |
+/// |---|---|
+/// | `fn name()` or `async fn name()` | a *plain test*: this attribute replaces `#[test]` or `#[tokio::test]` |
+/// | `async fn name(trial: Trial)` | a service test, with machines, clients and faults. See `tribunal::service` |
+/// | `fn name() -> Sweep` | a crash test of a storage engine, whose options are the methods of `Sweep`. See `tribunal::store` |
 ///
-/// - `seeds = 200`: how many cases to run (default: 200)
-/// - `faults = "crash,cut,pause"`: the kinds of faults, or `"none"`. `"default,reset"` adds a kind
-///   to the default ones, which the manual lists. The verdict is unknown if none takes
-///   effect
-/// - `calls = 20`: the most calls per case (default: 20)
-/// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
-/// - `expected = "delivery / lost"`: passes only if it finds a failure whose signature starts with
-///   these parts; `"violated"` accepts any failure
-/// - `ignore(signature = "service / ended", message = "bad epoch")`: a known failure, whose cases
-///   count as unchecked. The `message` is a text that it must contain. This can be repeated
-/// - `allow_unchecked = ["crash", "Delete"]`: the faults that no result needs to follow, and the
-///   operations that need not succeed
-/// - `available_during = "upgrade"`: the faults under which every operation must succeed
-/// - `name_server = true`: programs resolve names through DNS, as they do with the fault `dns`
-/// - `unsimulated = [("msgget", "ENOSYS")]`: calls that are not simulated, and their errors
-/// - `shrink = false`: do not shrink a failing case
-/// - `shrink_runs = 500`: shrink it with at most this many runs
-/// - `fault_period = "30s"`: the longest period of faults (default: 2 s, and up to 42 s in some
-///   cases)
-/// - `call_timeout = "5s"`: how long a client waits for an answer (default: 1 s, and up to 10 s in
-///   some cases)
-/// - `finish_timeout = "1h"`: how long the body may run after the faults and the calls have ended
-///   (default: 15 minutes)
-/// - `startup_time = "10s"`: how long calls and `heal` wait for a node that is slow to start
-/// - `marks = ["recovered"]`: the marks that some case must reach
-/// - `allow_caught_panics = true`: accept a panic that the service survives
-/// - `disk = "ext4"`: leave out the disk states that only the other file systems showed; also
-///   `"xfs"` or `"btrfs"` (default: all that any of the three showed)
-/// - `posix = true`: power losses may also reorder directory operations; the same as
-///   `disk = "posix"`
-/// - `io_errors = true`: any call on a disk may fail with `EIO` or `ENOSPC`, or be short
-/// - `flavor = "multi_thread"`: the nodes' tokio runtime, which otherwise varies by case
-/// - `worker_threads = 2`, `start_paused = true`: as for `#[tokio::test]`, on an async function
-///   without arguments
-/// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
+/// The first two may return a `Verdict` or a `Result`, and fail if they panic. A plain test gets
+/// virtual time, simulated sockets and files, and a seeded order of threads. It gets no faults,
+/// unless it lists `pause` or `delay`. With `#[should_panic]`, it must panic under every seed.
 ///
-/// On `fn name() -> Sweep`, it crash-tests a storage engine instead. That form has no options. See
-/// `tribunal::store`.
-///
-/// All forms need 64-bit Linux with glibc. On other platforms, such as macOS, the test compiles
+/// All kinds need 64-bit Linux with glibc. On other platforms, such as macOS, the test compiles
 /// and is listed as ignored. If you run it there with `--include-ignored`, it fails and says why.
+///
+/// # Options
+///
+/// Separate them with commas, as in `#[tribunal::test(seeds = 500, faults = "crash,partition")]`.
+///
+/// | option | default | meaning |
+/// |---|---|---|
+/// | `seeds = 500` | 200 | the number of cases |
+/// | `calls = 50` | 20 | the most operations in a case |
+/// | `faults = "crash,partition"` | `"default"`, or none without clients | the kinds of faults, which `tribunal::service` lists, or `"none"` |
+/// | `fault_period = "30s"` | usually 2 s; some faults last up to a minute | the longest period of faults. Set it if your timeouts are longer |
+/// | `call_timeout = "5s"` | usually 1 s, and up to 10 s | how long a client waits for an answer |
+/// | `startup_time = "10s"` | none | how long calls and `heal` wait for a node that is slow to start |
+/// | `finish_timeout = "1h"` | 15 minutes | how long the test may run after the faults. A plain test has no limit |
+/// | `deadline_s = 60` | 20 | the limit on a case's real time, in seconds |
+/// | `flavor = "multi_thread"` | each in half of the cases | the nodes' tokio runtime: this, or `"current_thread"` |
+/// | `worker_threads = 2`, `start_paused = true` | 4, `false` | as for `#[tokio::test]`; only for a plain test |
+/// | `allow_caught_panics = true` | `true` only for a plain test | accepts a panic that the service survives |
+/// | `available_during = "upgrade"` | none | the faults under which every operation must succeed |
+/// | `name_server = true` | with `dns` or `new_address` | programs resolve names through DNS |
+/// | `disk = "ext4"` | what any of the three may lose | assumes one file system: this, `"xfs"` or `"btrfs"` |
+/// | `posix = true` | `false` | a power loss may also reorder directory operations; the same as `disk = "posix"` |
+/// | `io_errors = true` | `false` | any call on a disk may fail with `EIO` or `ENOSPC`, or be short |
+/// | `marks = ["recovered"]` | none | the marks that some case must reach |
+/// | `expected = "delivery / lost"` | `"holds"` | passes only if it finds a failure whose signature starts like this. `"violated"` accepts any |
+/// | `ignore(signature = "service / ended", message = "bad epoch")` | none | a known failure, whose cases count as unchecked. `message` is an optional text that it must contain. Can be repeated |
+/// | `allow_unchecked = ["crash", "Delete"]` | none | the faults that no result needs to follow, and the operations that need not succeed |
+/// | `unsimulated = [("msgget", "ENOSYS")]` | none | system calls that are not simulated, and the errors that they return |
+/// | `shrink = false` | `true` | reports a failing case without shrinking it |
+/// | `shrink_runs = 500` | a minute's worth, or 150 with programs | the most runs for shrinking |
+/// | `features = "a,b"` | none | has no effect, because cases run in the test's own build |
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let mut asked = Arguments::default();
@@ -81,10 +77,11 @@ pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     test.unwrap_or_else(|error| error.to_compile_error()).into()
 }
 
-/// Derives what a protocol's configurations, operations, messages and records need: `Clone`,
+/// Derives what operations, results, messages, records and configurations need: `Clone`,
 /// `PartialEq`, `Eq`, `Hash`, `Debug`, and serde's `Serialize` and `Deserialize`.
 ///
-/// Further derives and `#[serde]` attributes go below it.
+/// Put it on a struct or an enum, in the test of a protocol or of a service. Your package needs no
+/// dependency on serde. Further derives and `#[serde]` attributes go below it.
 #[proc_macro_attribute]
 pub fn message(arguments: TokenStream, item: TokenStream) -> TokenStream {
     parse_macro_input!(arguments as syn::parse::Nothing);
@@ -167,7 +164,7 @@ impl Arguments {
         } else if meta.path.is_ident("deadline_s") {
             self.deadline_s = number()?.base10_parse()?;
         } else if meta.path.is_ident("faults") {
-            self.faults = Some(string("crash,cut")?);
+            self.faults = Some(string("crash,partition")?);
         } else if meta.path.is_ident("features") {
             self.features = string("a,b")?.value();
         } else if meta.path.is_ident("shrink") {

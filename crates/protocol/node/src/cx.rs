@@ -40,8 +40,59 @@ impl Default for Context {
     }
 }
 
-/// A handler's view of its machine. It collects effects, which are applied after the handler
-/// returns.
+/// A handler's view of its machine: its clocks, its RNG, and the effects that it requests.
+///
+/// Effects are applied in order after the handler returns, and a crash can fall between any two. So
+/// their order is part of the protocol: make a promise durable before you send it.
+///
+/// # Examples
+///
+/// ```
+/// # mod tribunal { pub use node::{self, self as prelude}; }
+/// use tribunal::prelude::*;
+///
+/// # #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
+/// # /*
+/// #[tribunal::message]
+/// # */
+/// enum Msg {
+///     Store(RequestId, u64),
+///     Stored(RequestId),
+/// }
+///
+/// /// One of two nodes. It acknowledges a value once both have stored it.
+/// struct Mirror {
+///     peer: NodeId,
+/// }
+///
+/// impl Node for Mirror {
+///     type Config = ();
+///     type Op = u64;
+///     type Ret = ();
+///     type Msg = Msg;
+///     type Record = u64;
+///     type Timer = ();
+///
+///     fn new(me: NodeId, _: &()) -> Self {
+///         Self { peer: NodeId(1 - me.0) }
+///     }
+///     fn on_start(&mut self, _: &[u64], _: &mut Cx<Self>) {}
+///     fn on_request(&mut self, request: RequestId, value: u64, cx: &mut Cx<Self>) {
+///         cx.force(value);
+///         cx.send(self.peer, Msg::Store(request, value));
+///     }
+///     fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+///         match msg {
+///             Msg::Store(request, value) => {
+///                 cx.force(value);
+///                 cx.send(from, Msg::Stored(request));
+///             }
+///             Msg::Stored(request) => cx.reply(request, ()),
+///         }
+///     }
+///     fn on_timer(&mut self, _: (), _: &mut Cx<Self>) {}
+/// }
+/// ```
 pub struct Cx<N: Node> {
     /// The values that the engine set for this call.
     pub context: Context,
@@ -85,6 +136,18 @@ impl<N: Node> Cx<N> {
     }
 
     /// Returns the RNG for the protocol's random choices, such as jitter and election timeouts.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node};
+    /// # use std::time::Duration;
+    /// # enum Timer { Election }
+    /// # fn handle(cx: &mut Cx<impl Node<Timer = Timer>>) {
+    /// let timeout = Duration::from_millis(150 + cx.rng().below(150));
+    /// cx.set_background_timer(timeout, Timer::Election);
+    /// # }
+    /// ```
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.context.dice
     }
@@ -95,32 +158,89 @@ impl<N: Node> Cx<N> {
         self.rng()
     }
 
-    /// Appends a record to the log without syncing it. See [`Effect::Persist`].
+    /// Appends a record to the log without syncing it. A power loss may discard the record, until a
+    /// later [`force`](Self::force) syncs it.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node};
+    /// # enum Record { Debit(u64), Credit(u64) }
+    /// # fn handle(cx: &mut Cx<impl Node<Record = Record>>) {
+    /// // One sync makes both records durable.
+    /// cx.persist(Record::Debit(30));
+    /// cx.force(Record::Credit(30));
+    /// # }
+    /// ```
     #[track_caller]
     pub fn persist(&mut self, record: N::Record) {
         self.push(Effect::Persist(record));
     }
 
-    /// Appends a record to the log and syncs the log. See [`Effect::Force`].
+    /// Appends a record to the log, and syncs the log before any later effect. After a restart,
+    /// [`Node::on_start`] gets the record back.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node, NodeId};
+    /// # enum Record { Voted(u64) }
+    /// # enum Msg { Vote(u64) }
+    /// # fn handle(cx: &mut Cx<impl Node<Record = Record, Msg = Msg>>,
+    /// #     candidate: NodeId, term: u64) {
+    /// // In the other order, a crash between the two would forget a vote that has been sent.
+    /// cx.force(Record::Voted(term));
+    /// cx.send(candidate, Msg::Vote(term));
+    /// # }
+    /// ```
     #[track_caller]
     pub fn force(&mut self, record: N::Record) {
         self.push(Effect::Force(record));
     }
 
-    /// Atomically replaces the log with `records`. See [`Effect::Snapshot`].
+    /// Atomically replaces the whole log with `records`, and syncs it.
     #[track_caller]
     pub fn snapshot(&mut self, records: Vec<N::Record>) {
         self.push(Effect::Snapshot(records));
     }
 
-    /// Sends a message to a node. See [`Effect::Send`].
+    /// Sends a message to a node. It may be lost, duplicated, delayed or reordered.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node, NodeId};
+    /// # enum Msg { Heartbeat { term: u64 } }
+    /// # fn handle(cx: &mut Cx<impl Node<Msg = Msg>>, peers: Vec<NodeId>, term: u64) {
+    /// for peer in peers {
+    ///     cx.send(peer, Msg::Heartbeat { term });
+    /// }
+    /// # }
+    /// ```
     #[track_caller]
     pub fn send(&mut self, to: NodeId, msg: N::Msg) {
         self.push(Effect::Send(to, msg));
     }
 
-    /// Schedules a call of `on_timer` after the delay `after`. If an equal timer is already set, it
-    /// is reset. The timer has the same origin as the current event, such as a client's operation.
+    /// Schedules a call of [`Node::on_timer`] after the delay `after`. If an equal timer is already
+    /// set, it is reset. A crash cancels all timers.
+    ///
+    /// The timer has the same origin as the current event, such as a client's operation.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node, NodeId, RequestId};
+    /// # use std::time::Duration;
+    /// # enum Msg { Store(RequestId) }
+    /// # enum Timer { Resend(RequestId) }
+    /// # fn handle(cx: &mut Cx<impl Node<Msg = Msg, Timer = Timer>>,
+    /// #     backup: NodeId, request: RequestId) {
+    /// // The message may be lost, so `on_timer` sends it again.
+    /// cx.send(backup, Msg::Store(request));
+    /// cx.set_timer(Duration::from_millis(100), Timer::Resend(request));
+    /// # }
+    /// ```
     #[track_caller]
     pub fn set_timer(&mut self, after: Duration, timer: N::Timer) {
         self.push(Effect::SetTimer { after, timer, background: false });
@@ -133,7 +253,7 @@ impl<N: Node> Cx<N> {
         self.push(Effect::SetTimer { after, timer, background: true });
     }
 
-    /// Cancels a timer, if it is set. See [`Effect::CancelTimer`].
+    /// Cancels the timer that equals `timer`, if one is set.
     #[track_caller]
     pub fn cancel_timer(&mut self, timer: N::Timer) {
         self.push(Effect::CancelTimer(timer));
@@ -141,6 +261,18 @@ impl<N: Node> Cx<N> {
 
     /// Tells a client that its operation took effect. Any node may answer, not only the one that
     /// was asked: pass the [`RequestId`] along in a message.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node, RequestId};
+    /// # enum Record { Deposited(RequestId, u64) }
+    /// # fn handle(cx: &mut Cx<impl Node<Record = Record, Ret = u64>>,
+    /// #     request: RequestId, balance: u64, amount: u64) {
+    /// cx.force(Record::Deposited(request, amount));
+    /// cx.reply(request, balance + amount);
+    /// # }
+    /// ```
     #[track_caller]
     pub fn reply(&mut self, request: RequestId, ret: N::Ret) {
         self.push(Effect::Reply(request, Answer::Ok(ret)));
@@ -153,6 +285,17 @@ impl<N: Node> Cx<N> {
     }
 
     /// Redirects a client to the node `hint`, or to the next node if `hint` is `None`.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node, NodeId, RequestId};
+    /// # fn handle(cx: &mut Cx<impl Node>, request: RequestId, leader: Option<NodeId>) {
+    /// if leader != Some(cx.me()) {
+    ///     return cx.retry(request, leader);
+    /// }
+    /// # }
+    /// ```
     #[track_caller]
     pub fn retry(&mut self, request: RequestId, hint: Option<NodeId>) {
         self.push(Effect::Reply(request, Answer::Retry(hint)));
@@ -173,8 +316,19 @@ impl<N: Node> Cx<N> {
         self.push(Effect::Complete(step, outcome));
     }
 
-    /// Records a coverage mark: a situation that a good search should reach. List the label in
+    /// Records a mark: a coverage point that a good search should reach. List the label in
     /// `Shape::marks` to require it.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use node::{Cx, Node};
+    /// # fn handle(cx: &mut Cx<impl Node>, log: &[u64]) {
+    /// if !log.is_empty() {
+    ///     cx.mark("recovered from the log");
+    /// }
+    /// # }
+    /// ```
     #[track_caller]
     pub fn mark(&mut self, label: &'static str) {
         self.push(Effect::Mark(label));

@@ -70,7 +70,7 @@ pub enum Effect<N: Node> {
     Mark(&'static str),
 }
 
-/// The kind of an effect, used to target faults and to name effects in stories.
+/// The kind of an effect, used to target faults and to name effects in traces.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum EffectKind {
     /// [`Effect::Persist`]

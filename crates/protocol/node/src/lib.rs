@@ -2,7 +2,7 @@
 //!
 //! A protocol has no access to sockets, clocks or disks. It receives events and returns
 //! [`Effect`]s, which are data. An engine applies them one by one. So a crash can fall between any
-//! two, a unit test needs no runtime, and a [`Mutation`] can plant a bug without changing the
+//! two, a unit test needs no runtime, and a [`Mutation`] can break a rule without changing the
 //! protocol's code.
 //!
 //! # How a node runs
@@ -39,7 +39,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 
 /// Plain data for operations, messages, records and timers. `Eq + Hash` rules out floats, which do
-/// not print or compare exactly.
+/// not print or compare exactly. `#[tribunal::message]` derives all of these traits.
 pub trait Data: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static {}
 
 impl<T: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static> Data for T {}
@@ -50,13 +50,19 @@ impl<T: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static> Data
 /// type per protocol. If a cluster has several roles, make it an enum and select the role in the
 /// `Config`.
 ///
+/// A node does no I/O, and acts only through its [`Cx`]. It must be deterministic: use `BTreeMap`
+/// instead of `HashMap`, and take time and random numbers from `cx`. Put `#[tribunal::message]` on
+/// your own associated types, and use `()` for those that you do not need.
+///
 /// # Examples
 ///
-/// A server that keeps a running total across crashes:
+/// A server that keeps a running total across crashes, and a unit test of it. It adds a repeated
+/// request twice, which a search would find. The page of `tribunal::prelude` has a complete test.
 ///
 /// ```
-/// use node::testing::Machine;
-/// use node::{Cx, Node, NodeId, RequestId};
+/// # mod tribunal { pub use node::{self, self as prelude}; }
+/// use tribunal::node::testing::Machine;
+/// use tribunal::prelude::*;
 ///
 /// struct Total(u64);
 ///
@@ -86,7 +92,7 @@ impl<T: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static> Data
 /// let mut machine = Machine::<Total>::with_log(NodeId(0), (), vec![5]);
 /// machine.start();
 /// let effects = machine.request(RequestId { client: NodeId(1), call: 0 }, 2);
-/// assert_eq!(effects[0], node::Effect::Force(2));
+/// assert_eq!(effects[0], Effect::Force(2));
 /// ```
 pub trait Node: Sized + 'static {
     /// The node's settings, such as role, peers and timeouts. They are saved in the case. Use `()`
@@ -127,7 +133,7 @@ pub trait Node: Sized + 'static {
 /// For the `Total` server in the example of [`Node`]:
 ///
 /// ```
-/// # use node::{Cx, Node, NodeId, RequestId};
+/// # use node::{Cx, Node, NodeId, Observe, RequestId};
 /// # struct Total(u64);
 /// # impl Node for Total {
 /// #     type Config = (); type Op = u64; type Ret = u64;
@@ -140,7 +146,7 @@ pub trait Node: Sized + 'static {
 /// #     fn on_message(&mut self, _: NodeId, _: (), _: &mut Cx<Self>) {}
 /// #     fn on_timer(&mut self, _: (), _: &mut Cx<Self>) {}
 /// # }
-/// impl node::Observe for Total {
+/// impl Observe for Total {
 ///     type Durable = u64;
 ///     type View = u64;
 ///

@@ -1,4 +1,4 @@
-//! Generic planted bugs: common mistakes, applied to the events and effects of any [`Node`]. The
+//! Generic mutants: common mistakes, applied to the events and effects of any [`Node`]. The
 //! protocol's code does not change.
 
 use crate::effect::name;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt::{self, Debug};
 use std::str::FromStr;
 
-/// The kind of mistake that a mutation plants.
+/// The kind of mistake that turns a protocol into a mutant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum MutationKind {
     /// A `Force` is dropped.
@@ -24,7 +24,7 @@ pub enum MutationKind {
     LoseOnRestart,
 }
 
-/// A planted bug, optionally restricted to one variant. It is written `send_before_force`, or
+/// A mutant's bug, optionally restricted to one variant. It is written `send_before_force`, or
 /// `send_before_force(Commit)` to affect only one kind of record, message or timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -71,7 +71,7 @@ impl MutationKind {
     }
 }
 
-/// The change that a planted bug makes to an effect.
+/// The change that a mutation makes to an effect.
 enum Fate {
     Stays,
     Gone,

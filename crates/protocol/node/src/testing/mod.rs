@@ -5,8 +5,9 @@
 //! middle of one, it can crash the machine and restart it from its disk.
 //!
 //! ```
-//! use node::testing::Machine;
-//! use node::{Answer, Cx, Effect, Node, NodeId, RequestId};
+//! # mod tribunal { pub use node::{self, self as prelude}; }
+//! use tribunal::node::{Answer, testing::Machine};
+//! use tribunal::prelude::*;
 //!
 //! /// Adds up what it is given. A request that comes again adds nothing.
 //! struct Sum(Vec<(RequestId, u32)>);

@@ -210,7 +210,7 @@ pub struct Case<Op, Config> {
     pub version: u32,
     /// The scenario's name.
     pub scenario: String,
-    /// The bug that is deliberately planted in the nodes, if any.
+    /// The mutant that the nodes run, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<Mutant>,
     /// The seed of all random choices.

@@ -1,12 +1,12 @@
-//! Identifies the bug that a case deliberately plants in its nodes.
+//! Names the mutant that a case runs in place of the correct protocol.
 
 use node::{Mutation, MutationKind, UnknownMutation};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// A planted bug. It is written as a generic mutation, such as `drop_force(Commit)`, or as the id
-/// of one of the scenario's own bugs, such as `A1`.
+/// A protocol with one rule broken. It is written as a generic mutation, such as
+/// `drop_force(Commit)`, or as the id of one of the scenario's own mutants, such as `A1`.
 #[doc(alias = "mutation")]
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
