@@ -1,5 +1,5 @@
-//! The entry points for `cargo fuzz`: run the cases of a fuzzer's input, and save a failure as a
-//! repro.
+//! The entry points for `cargo fuzz`: run the cases of a fuzzer's input, and save one that
+//! fails.
 
 mod evidence;
 
@@ -23,12 +23,12 @@ use world::parts::fault_words;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct FuzzOptions {
-    /// Restrictions on the cases, and the planted bug. Cases always run on the heap engine.
+    /// Restrictions on the cases, and the mutant. Cases always run on the heap engine.
     pub narrow: CaseOptions,
     /// Signatures of known failures to ignore, so that the fuzzer can look for others.
     pub except: Vec<String>,
-    /// The directory for repros. The default is the package's `tests/repros`, or its
-    /// `target/tribunal/repros` in CI and with a planted bug.
+    /// The directory for saved cases. The default is the package's `tests/repros`, or its
+    /// `target/tribunal/repros` in CI and with a mutant.
     pub repros: Option<PathBuf>,
 }
 
@@ -46,11 +46,11 @@ pub struct FuzzOptions {
 ///
 /// A failing case is shrunk, replayed and saved in `tests/repros`, like one that
 /// [`explore`](crate::explore()) finds. Keep that file instead of libFuzzer's artifact, which gives
-/// other cases once the scenario changes. Given the path of a repro, as in
+/// other cases once the scenario changes. Given the path of a saved case, as in
 /// `cargo fuzz run TARGET FILE.toml`, the target replays it.
 ///
 /// # Panics
-/// If a case fails, which is how a target reports a find. The message has the story of the shrunk
+/// If a case fails, which is how a target reports a find. The message has the trace of the shrunk
 /// case, its file, and the command that replays it. Also if the target checks nothing: of each
 /// 20,000 cases of a scenario, one must pass after a successful operation and an effective fault,
 /// and the first 500,000 must reach the scenario's marks.

@@ -1,74 +1,190 @@
-//! Tests your own async service under faults.
+//! Tests a service or a program under crashes, partitions and other faults.
 //!
-//! Write a state machine as a [`Node`](crate::node::Node). A service that uses tokio's sockets and
-//! tasks can be tested unchanged:
+//! A service on tokio runs unchanged, also with axum, tonic or an embedded database, because a
+//! simulated kernel answers its system calls. The test function takes a [`Trial`]. It declares the
+//! machines, runs the clients, and checks their history.
+//!
+//! # A complete test
+//!
+//! Besides [the crate's setup](crate#setup), this test needs tokio:
+//!
+//! ```toml
+//! [dev-dependencies]
+//! tokio = { version = "1", features = ["io-util", "net"] }
+//! ```
 //!
 //! ```no_run
-//! use std::collections::BTreeSet;
+//! use std::{io, net::SocketAddr};
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
+//! use tokio::net::{TcpListener, TcpStream};
+//! use tribunal::checkers::models::{FetchAndAdd, FetchAndAddOp, Fetched};
 //! use tribunal::service::prelude::*;
-//! # use std::{io, net::SocketAddr, path::PathBuf};
-//! # async fn serve(_: SocketAddr, _: PathBuf) -> io::Result<()> { Ok(()) }
-//! # async fn ask(_: SocketAddr) -> io::Result<u32> { Ok(0) }
 //!
-//! #[tribunal::test(seeds = 200, faults = "crash,cut,pause")]
-//! async fn no_ticket_is_given_twice(trial: Trial) -> Verdict {
-//!     let machine = trial.node("tickets"); // crashes, and starts again
-//!     let folder = machine.folder(); // what survives that
-//!     machine.serve(move |address| serve(address, folder.clone()));
-//!
-//!     // Three clients. An error is an unknown outcome: `?` says so.
-//!     let next = async |client: Client, _| Ok::<_, Failure>(ask(client.server).await?);
-//!     let history = trial.clients(3, || Just("next".to_owned()), next).await;
-//!     trial.heal().await;
-//!
-//!     let mut given = BTreeSet::new();
-//!     for operation in history.operations() {
-//!         if let Outcome::Ok(number) = operation.outcome
-//!             && !given.insert(*number)
-//!         {
-//!             return Verdict::violated("tickets", "given twice", format!("number {number}"));
-//!         }
+//! // Your service. This one hands out 0, 1, 2, … and has a bug: a crash resets its counter.
+//! async fn serve(address: SocketAddr) -> io::Result<()> {
+//!     let listener = TcpListener::bind(address).await?;
+//!     for ticket in 0.. {
+//!         let (mut stream, _) = listener.accept().await?;
+//!         let _ = stream.write_i64(ticket).await;
 //!     }
-//!     Verdict::Holds
+//!     Ok(())
+//! }
+//!
+//! async fn request(client: Client, _: FetchAndAddOp) -> Result<Fetched, Failure> {
+//!     Ok(Fetched(TcpStream::connect(client.server).await?.read_i64().await?))
+//! }
+//!
+//! #[tribunal::test(faults = "crash,partition,pause")]
+//! # async fn attribute(_: Trial) {}
+//! async fn tickets_count_up(trial: Trial) -> Verdict {
+//!     trial.node("server").serve(serve);
+//!     let history = trial.clients(3, || Just(FetchAndAddOp::FetchAndAdd(1)), request).await;
+//!     linearizable(&FetchAndAdd(0), &history)
 //! }
 //! ```
 //!
-//! A body that starts no clients is [its own client](Trial::client). A function without arguments
-//! needs no machines either, so the attribute can replace `#[test]` or `#[tokio::test]`:
+//! `cargo test` runs up to 200 cases, each with other operations, faults and thread schedules. One
+//! fails, and is shrunk to this [trace](crate#read-and-replay-a-failure):
+//!
+//! ```text
+//! …::tickets_count_up   VIOLATED   not linearizable: … had already returned Fetched(0)
+//!   seed 0x5ced380209576481 · shrunk to 1 node, 2 ops, 1 fault · digest 0f905c6a0815dc8a
+//!            client 0          server
+//!   0.0 ms   invoke FetchAndAdd(1)
+//!   3.0 ms                     8 bytes ─▶ client 0
+//!   3.0 ms                     FAULT crash and immediate restart
+//!   4.0 ms   ok Fetched(0)
+//!   4.0 ms                     start, incarnation 2
+//!   4.0 ms   invoke FetchAndAdd(1)
+//!   7.0 ms                     8 bytes ─▶ client 0
+//!   8.0 ms   ok Fetched(0)
+//! ```
+//!
+//! To survive a crash, a service must keep its files in [`Machine::folder`]. To test an executable
+//! instead of a function, such as your own binary or PostgreSQL, start it with [`Machine::run`].
+//!
+//! # Your own operations and model
+//!
+//! [`Trial::clients`] takes a proptest strategy for the operations, and a function that performs
+//! one. An error of that function is a [`Failure`]: `?` records the outcome as unknown, which is no
+//! violation. A [`Model`](crate::checkers::Model) says which results are correct if operations run
+//! one at a time:
 //!
 //! ```no_run
-//! #[tribunal::test]
-//! fn a_thread_answers() {
-//!     assert_eq!(std::thread::spawn(|| 1).join().ok(), Some(1));
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
+//! use tokio::net::TcpStream;
+//! use tribunal::service::prelude::*;
+//! # async fn serve(_: std::net::SocketAddr, _: std::path::PathBuf) {}
+//!
+//! #[tribunal::message] // derives `Clone`, `Eq`, `Hash`, `Debug` and serde's traits
+//! enum Op {
+//!     Read,
+//!     Add(u8),
+//! }
+//!
+//! /// Performs an operation. The server answers each with its total.
+//! async fn request(client: Client, op: Op) -> Result<u64, Failure> {
+//!     let mut stream = TcpStream::connect(client.server).await?;
+//!     match op {
+//!         Op::Read => stream.write_u8(0).await?,
+//!         Op::Add(amount) => stream.write_u8(amount).await?,
+//!     }
+//!     Ok(stream.read_u64().await?)
+//! }
+//!
+//! struct Total;
+//!
+//! impl Model for Total {
+//!     type Op = Op;
+//!     type Ret = u64;
+//!     type State = u64;
+//!     type Key = (); // there is only one object
+//!
+//!     fn key(&self, _: &Op) {}
+//!     fn initial(&self, _: &()) -> u64 {
+//!         0
+//!     }
+//!     // Returns the next state, or `None` if `ret` is impossible. An unknown outcome has none.
+//!     fn step(&self, total: &u64, op: &Op, ret: Option<&u64>) -> Option<u64> {
+//!         let next = match op {
+//!             Op::Read => *total,
+//!             Op::Add(amount) => total + u64::from(*amount),
+//!         };
+//!         ret.is_none_or(|ret| *ret == next).then_some(next)
+//!     }
+//! }
+//!
+//! #[tribunal::test(seeds = 100)]
+//! # async fn attribute(_: Trial) {}
+//! async fn the_total_is_linearizable(trial: Trial) -> Verdict {
+//!     let server = trial.node("server");
+//!     let folder = server.folder();
+//!     server.serve(move |address| serve(address, folder.clone()));
+//!
+//!     let ops = || prop_oneof![Just(Op::Read), (1..10u8).prop_map(Op::Add)];
+//!     let history = trial.clients(3, ops, request).await;
+//!     linearizable(&Total, &history)
 //! }
 //! ```
 //!
-//! The compiler checks the names of the faults:
+//! There are also [ready-made models](crate::checkers::models), and you can
+//! [check the history with your own code](Verdict#examples). A test can also make its calls itself,
+//! with a [`Script`] or as [its own client](Trial::client).
+//!
+//! # What fails a case
+//!
+//! - The test function returns a violation or an `Err`.
+//! - Anything panics, even in a task, unless the test has `allow_caught_panics`.
+//! - A node's future returns or its process ends, unless it has [`Machine::restart_on_exit`].
+//! - An invariant such as [`agree`](crate::agree) is broken.
+//! - The test function is stuck, or a server no longer answers after the faults have ended.
+//!
+//! # Faults
+//!
+//! List the kinds in the option `faults`, as in `"crash,partition"` or `"default,reset"`. The page
+//! of [`#[tribunal::test]`](macro@crate::test) has the other options. A test with clients gets
+//! these by default:
+//!
+//! | kind | effect |
+//! |---|---|
+//! | `crash`, `restart`, `crash_loop` | a process is killed, and restarts later, at once or repeatedly. Its writes survive |
+//! | `power_loss` | a machine loses power, and may lose unsynced data |
+//! | `pause` | a process is paused while its clocks keep running, and threads are preempted |
+//! | `partition` | the network drops messages in one or both directions. Its other name is `cut` |
+//! | `delay`, `loss`, `slow_link` | a message is late or lost, or one link is slow. TCP retransmits |
+//! | `small_buffers` | TCP sockets have buffers of 8 KiB, so large writes are short |
+//! | `failed_sync`, `slow_sync`, `full_disk` | a sync fails or is slow, or the disk is full |
+//! | `wall_offset`, `wall_drift`, `wall_jump` | a wall clock is off, drifts or jumps |
+//! | `rate` | a monotonic clock runs fast or slow |
+//! | `client_crash` | a client crashes during a call, whose outcome stays unknown |
+//!
+//! It gets these only if it lists them:
+//!
+//! | kind | effect |
+//! |---|---|
+//! | `retry`, `duplicate_request` | a client sends a request again. See [`Trial::requests`] |
+//! | `reset`, `half_open` | one connection is reset, or goes silent for good |
+//! | `error_reply` | an HTTP request gets 429 or a 5xx, before or after it has taken effect |
+//! | `dns`, `new_address` | lookups of a machine's name are slow or fail, or it restarts at another address |
+//! | `early_crash` | a machine is killed during its first start |
+//! | `reboot` | a machine loses power, and its monotonic clock restarts from 0 |
+//! | `clock_step` | a wall clock jumps by minutes or hours |
+//! | `stalled_sync` | syncs block for seconds, while the machine's other threads run |
+//! | `bit_rot`, `wipe` | a machine restarts with corrupt data, or with its initial disk. See [`Machine::may_lose`] |
+//! | `upgrade` | a machine restarts with its other version. See [`Machine::upgrade`] |
+//! | `replace` | a member leaves its cluster and joins again. See [`Machine::on_leave`] |
+//!
+//! The compiler checks the names:
 //!
 //! ```compile_fail
 //! #[tribunal::test(faults = "crash,pase")]
-//! async fn misspelt(_: tribunal::Trial) {}
+//! async fn misspelled(_: tribunal::Trial) {}
 //! ```
-//!
-//! A failed assertion is a finding too. So is a node that panics or exits, and a test body that is
-//! stuck. A run that reaches a limit of the harness, such as its real time, is unknown.
-//!
-//! tokio, axum, hyper, reqwest and embedded databases run unchanged. In a trial, a simulated kernel
-//! answers the system calls for time, randomness, sockets, files and threads from the case's seed.
-//! `docs/reference/configuration.md` in Tribunal's repository lists the options, and
-//! `docs/reference/simulation.md` what is not simulated.
-//!
-//! Each case runs in its own process. A failing one is shrunk, saved below `tests/repros`, and run
-//! first from then on. `tribunal replay`, `view` and `shrink` accept its file. `TRIBUNAL_SEED=0x…`
-//! runs one case and shows its nodes' output. `TRIBUNAL_SEEDS` sets the number of cases,
-//! `TRIBUNAL_CAMPAIGN` selects other ones, `TRIBUNAL_BUDGET` sets a time limit, and `TRIBUNAL_JOBS`
-//! limits how many run at once. `tribunal explore TEST` has flags for these.
-//!
-//! Below each verdict, the trial prints what it did not test.
 
-pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
-pub use service::{Container, Mount};
-pub use service::{DiskModel, MemberChange, Options, Request, Script, keep_connection, sequence};
+pub use service::{Client, Container, Ending, Failure, Judgement, Machine, MemberChange, Mount};
+#[doc(hidden)]
+pub use service::{DiskModel, KINDS, NOT_EXERCISED, Options};
+pub use service::{Request, Script, Trial, keep_connection, sequence};
 
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Engine, Expected, Verdict, signature};
@@ -87,9 +203,12 @@ use world::Faults;
 // `crate::prelude` cannot have them: `Client`, `Failure` and `Trial` would be ambiguous in released
 // programs that also import their own with `*`.
 pub mod prelude {
-    pub use super::{Client, Failure, Machine, Request, Script, Trial, keep_connection, sequence};
-    pub use crate::prelude::{Anomaly, History, Model, Outcome, Verdict, linearizable};
-    pub use crate::prelude::{Deserialize, Just, Serialize, Strategy, any, prop_oneof};
+    #[doc(no_inline)]
+    pub use {
+        super::{Client, Failure, Machine, Request, Script, Trial, keep_connection, sequence},
+        crate::prelude::{Anomaly, History, Model, Outcome, Verdict, linearizable},
+        crate::prelude::{Deserialize, Just, Serialize, Strategy, any, prop_oneof},
+    };
 }
 
 /// A test program of a package.

@@ -1,6 +1,22 @@
 //! Crash-tests a storage engine at every system call.
 //!
-//! Implement [`KeyValue`] or [`Log`] for your store, and return a [`Sweep`] from a test:
+//! Tribunal crashes a store at every system call that changes its disk, and opens it on what the
+//! crash or a power loss could leave. It also makes each call fail. You write only an adapter.
+//!
+//! # A complete test
+//!
+//! Add these lines to your `Cargo.toml`, as in [the crate's setup](crate#setup):
+//!
+//! ```toml
+//! [dev-dependencies]
+//! tribunal = { path = "…/crates/tribunal", default-features = false, features = ["stores"] }
+//!
+//! [profile.dev.package]
+//! kernel = { opt-level = 2 }
+//! store = { opt-level = 2 }
+//! ```
+//!
+//! Then implement [`KeyValue`] or [`Log`] for your store, and return a [`Sweep`] from a test:
 //!
 //! ```no_run
 //! use std::fs::{self, File};
@@ -33,14 +49,27 @@
 //!
 //! // This fails: a crash right after `fs::write` has truncated a file loses its synced value.
 //! #[tribunal::test]
+//! # fn attribute() {}
 //! fn survives_crashes() -> Sweep {
 //!     Sweep::key_value::<Files>().max_batch(1)
 //! }
 //! ```
 //!
-//! The sweep records a short workload, and opens the store on every distinct disk image that a
-//! crash or a power loss at any of its system calls could leave. It also makes each call fail.
-//! `docs/guides/stores.md` in Tribunal's repository describes the sweep and its report.
+//! # What must hold
+//!
+//! Tribunal supplies the workload. After each crash, it checks that:
+//!
+//! - the store opens;
+//! - each batch is kept whole or not at all, and batches are kept in order;
+//! - every synced batch is kept;
+//! - the store accepts a new write, which survives another power loss.
+//!
+//! After an injected I/O error, the store may return errors, panic or exit. It may not lose what it
+//! has acknowledged, return wrong data, or hang. Each start of the store is a new process, and only
+//! the files in its directory are kept.
+//!
+//! A failure is [shrunk and saved](crate#read-and-replay-a-failure). For each lost write, the
+//! report has its file and offset, the line that wrote it, and the sync that was missing or late.
 
 pub use store::{Batch, KeyValue, Log, Result, Sweep};
 

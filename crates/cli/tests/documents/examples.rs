@@ -24,7 +24,7 @@ const GUIDES: [&str; 5] = [
 
 /// The paths that a guide can quote. Checks build or run all of their code.
 const QUOTABLE: [&str; 5] = [
-    "crates/tribunal/src/lib.rs",
+    "crates/tribunal/src",
     "crates/tribunal/tests",
     "docs/tutorials",
     "examples",

@@ -75,7 +75,7 @@ pub trait ReplicatedLog: Sized + 'static {
     const CHANGES: bool = false;
     /// The names of unimportant messages, such as heartbeats.
     const NOISE: &'static [&'static str] = &[];
-    /// Replacements that shorten the text of messages and storage calls in stories. They are
+    /// Replacements that shorten the text of messages and storage calls in traces. They are
     /// applied in order, after the first word. One `*` matches any text, so `("seq: *,", "")`
     /// removes a field.
     const SHORT: &'static [(&'static str, &'static str)] = &[];
@@ -109,7 +109,7 @@ pub trait ReplicatedLog: Sized + 'static {
     /// Returns all decided entries, from the first.
     fn decided(&self) -> Vec<Entry>;
 
-    /// Returns the leader known to this server. Stories then show who leads, and the scenario
+    /// Returns the leader known to this server. Traces then show who leads, and the scenario
     /// checks that leaders and their followers [make progress](LogScenario).
     fn leader(&self) -> Option<NodeId> {
         None

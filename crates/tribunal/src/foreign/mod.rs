@@ -99,7 +99,7 @@ pub trait Codec<M: Debug>: 'static {
     }
     /// Decodes a value. Returns `None` if the bytes are invalid.
     fn decode(bytes: &[u8]) -> Option<M>;
-    /// Describes a value for stories. Faults are placed by its first word, as in `Send(Prepare)`.
+    /// Describes a value for traces. Faults are placed by its first word, as in `Send(Prepare)`.
     /// The default is the `Debug` text, without an envelope whose last field is `msg`.
     fn text(value: &M) -> String {
         text(value)

@@ -10,6 +10,15 @@ fn the_attribute_and_the_trial_accept_the_same_faults() {
     assert!(NO_SERVICE_KIND.ends_with(&service::ALL_KINDS.list(", ")), "{NO_SERVICE_KIND}");
 }
 
+#[test]
+fn the_documentation_lists_every_fault() {
+    let page = include_str!("../../src/service.rs");
+    let names = KIND_TABLE.iter().flat_map(|row| row.names);
+    for name in names.filter(|name| is_service_kind(name)) {
+        assert!(page.contains(&format!("`{name}`")), "`tribunal::service` lacks {name}");
+    }
+}
+
 #[tribunal::test(faults = "pase")]
 #[should_panic = "no fault kind \"pase\""]
 async fn a_test_that_should_panic_still_compiles(_: tribunal::Trial) {}
