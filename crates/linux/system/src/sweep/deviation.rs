@@ -6,12 +6,12 @@
 //!
 //! There is no case if the test does not allow the fault, or if another step has the same effect.
 //!
-//! With `[requests]`, the harness makes the calls: the target is a case's last one, and a rival is
+//! With `[requests]`, the harness makes the calls: the swept call is a case's last, and a rival is
 //! added to race with it. Client programs make their own, so there the case has all their
-//! operations, and the rival is simply the next. `targets` decides which of those get faults.
+//! operations, and the rival is simply the next. `calls` decides which of those get faults.
 
+use super::calls::{TracedCall, call};
 use super::steps::Step;
-use super::targets::{Target, call};
 use explorer::Scenario as _;
 use history::requests::Requests;
 use node::NodeId;
@@ -84,29 +84,29 @@ pub(crate) enum Deviation {
     StoreLoss(NodeId),
 }
 
-/// Returns the case with a deviation at the target's step with this index, if there is one.
+/// Returns the case with a deviation at the call's step with this index, if there is one.
 pub(crate) fn case(
     service: &Service,
-    target: &Target,
+    traced: &TracedCall,
     deviation: Deviation,
     index: usize,
 ) -> Option<ServiceCase> {
     let requests = service.options().requests;
-    let mut case = with_calls(target, deviation, requests)?;
+    let mut case = with_calls(traced, deviation, requests)?;
 
     // Copies in a row are a serial run, so they can fail only if the request claims idempotence.
     // Copies that overlap are worth trying for any request.
     if deviation == Deviation::Retry {
-        return (target.repeatable.is_some() && index == 0).then_some(case);
+        return (traced.repeatable.is_some() && index == 0).then_some(case);
     }
 
     if let Deviation::Together(_) = deviation {
-        case.calls.last_mut()?.at = target.call.at;
+        case.calls.last_mut()?.at = traced.call.at;
         case.nodes.iter_mut().for_each(|node| node.preempt_often(index % 2 == 1));
         return (index < ATTEMPTS_TOGETHER).then_some(case);
     }
 
-    let step = target.steps.get(index)?;
+    let step = traced.steps.get(index)?;
     if step.peer().is_none() && !service.sweeps_disk(case.nodes.get(step.effect.node.index())?) {
         return None;
     }
@@ -116,7 +116,7 @@ pub(crate) fn case(
         matches!(deviation, Deviation::PowerLoss | Deviation::StoreLoss(_) | Deviation::IdleReset);
     let step = if follows_step { &step.at_end() } else { step };
 
-    let mut builder = Builder { service, target, step, index, case, anchors: Vec::new() };
+    let mut builder = Builder { service, traced, step, index, case, anchors: Vec::new() };
     let length = match deviation {
         Deviation::Duplicate if requests.is_none() => builder.duplicate(),
         Deviation::Retry | Deviation::Together(_) | Deviation::Duplicate | Deviation::Hold(_) => {
@@ -149,33 +149,33 @@ pub(crate) fn case(
     Some(builder.finish(length + MARGIN))
 }
 
-/// Returns the target's case with all calls that a deviation needs, unless it does not apply.
+/// Returns the call's case with all calls that a deviation needs, unless it does not apply.
 fn with_calls(
-    target: &Target,
+    traced: &TracedCall,
     deviation: Deviation,
     requests: Option<&Requests>,
 ) -> Option<ServiceCase> {
     let rival = match (deviation, requests) {
-        (Deviation::Retry | Deviation::Duplicate | Deviation::Stall, Some(_)) => Some(&target.name),
+        (Deviation::Retry | Deviation::Duplicate | Deviation::Stall, Some(_)) => Some(&traced.name),
         (Deviation::Together(other) | Deviation::HoldReply(other), _) => {
             Some(&requests?.list[other].name)
         }
         // A request that races with itself is `Duplicate`.
         (Deviation::Hold(Some(other)), Some(Requests { list, .. }))
-            if list[other].name != target.name =>
+            if list[other].name != traced.name =>
         {
             Some(&list[other].name)
         }
         // The clients' next operation is in the case already.
         (Deviation::Hold(None), None) => None,
         (Deviation::Hold(_) | Deviation::Retry, _) => return None,
-        _ if target.gets_faults => None,
+        _ if traced.gets_faults => None,
         _ => return None,
     };
 
-    // The rival has a client of its own, so that it can overtake the target.
-    let mut case = target.case.clone();
-    case.calls.extend(rival.map(|name| call(target.call.id + 1, target.case.heal_at, 1, name)));
+    // The rival has a client of its own, so that it can overtake the swept call.
+    let mut case = traced.case.clone();
+    case.calls.extend(rival.map(|name| call(traced.call.id + 1, traced.case.heal_at, 1, name)));
     Some(case)
 }
 
@@ -183,9 +183,9 @@ fn with_calls(
 /// if the case should be dropped.
 struct Builder<'a> {
     service: &'a Service,
-    target: &'a Target,
+    traced: &'a TracedCall,
     step: &'a Step,
-    /// The index of `step` among the target's.
+    /// The index of `step` among the call's.
     index: usize,
     case: ServiceCase,
     anchors: Vec<Anchor>,
@@ -217,7 +217,7 @@ impl Builder<'_> {
 
     /// Places a fault or a call `delay` after the step. With neither, holds the step that long.
     fn anchor(&mut self, places: Option<Origin>, edge: Edge, delay: Duration) {
-        let Target { name, steps, call, .. } = self.target;
+        let TracedCall { name, steps, call, .. } = self.traced;
         let Step { effect, nth, text, .. } = self.step;
         let machine = self.service.role(&self.case.nodes, effect.node);
 
@@ -265,7 +265,7 @@ impl Builder<'_> {
     /// Starts the next call this long after the step.
     fn start_rival(&mut self, wait: Duration) -> Option<()> {
         // A client makes one call at a time, so it cannot overtake itself.
-        let held = &self.target.call;
+        let held = &self.traced.call;
         let next = self.case.calls.iter().find(|call| call.at > held.at)?.clone();
         if next.client == held.client {
             return None;
@@ -303,13 +303,13 @@ impl Builder<'_> {
     /// Holds the step, while the harness repeats the request of a client program.
     fn duplicate(&mut self) -> Option<Duration> {
         let at = self.step.effect.at;
-        let request = self.target.repeatable.as_ref()?;
+        let request = self.traced.repeatable.as_ref()?;
         if !request.contains(&at) || !self.service.faults.has(FaultKind::DuplicateRequest) {
             return None;
         }
 
         let kind = Kind::DuplicateRequest { after: Duration::from_nanos(at - request.start) };
-        self.case.faults.push(Fault { id: 0, place: Place::Call(self.target.call.id), kind });
+        self.case.faults.push(Fault { id: 0, place: Place::Call(self.traced.call.id), kind });
         self.hold(Duration::ZERO)
     }
 
@@ -324,7 +324,7 @@ impl Builder<'_> {
 
     /// Resets a connection after a reply, if the caller waits before it uses the connection again.
     fn reset_idle(&mut self) -> Option<Duration> {
-        let later = &self.target.steps[self.index + 1..];
+        let later = &self.traced.steps[self.index + 1..];
         let next = later.iter().find(|step| step.connection() == self.step.connection())?;
         if !self.step.is_reply() || next.is_reply() {
             return None;
@@ -370,7 +370,7 @@ impl Builder<'_> {
             later.effect.node == self.step.effect.node
                 && later.peer().is_some() == self.step.peer().is_some()
         };
-        if self.target.steps[self.index + 1..].iter().any(is_alike) {
+        if self.traced.steps[self.index + 1..].iter().any(is_alike) {
             return None;
         }
 

@@ -8,19 +8,20 @@
 //! The plan depends only on runs without faults, so every shard and every rerun makes the same one.
 //! A case's seed is its position in the plan.
 //!
-//! - `targets`: the calls to sweep
+//! - `calls`: the calls to sweep, traced in runs without faults
 //! - `steps`: the steps of one call
 //! - `deviation`: the case for one step
 //! - `plan`: the order of all cases
 //!
 //! A journey has its own plan, which `requests::journey_sweep` builds from these parts.
 
+pub(crate) mod calls;
 pub(crate) mod deviation;
 pub(crate) mod plan;
 pub(crate) mod steps;
-pub(crate) mod targets;
 
 use crate::requests::judge::SerialJudge;
+use calls::TracedCalls;
 use explorer::{Data, Finding};
 use plan::Plan;
 use service::judging::Rehearsals;
@@ -31,7 +32,6 @@ use service::scenario::sweep::{
 use service::{Options, Service};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use targets::Targets;
 use world::parts::Breakage;
 use world::{FaultKind, Origin, Seed};
 
@@ -60,14 +60,14 @@ impl SystemSweep {
 
     fn plan(&self, service: &Service) -> &Plan {
         self.plan.get_or_init(|| {
-            let targets = match &self.judge {
-                Some(judge) => Some(targets::of_requests(service, &*self.engine, judge)),
-                None => targets::of_clients(service, &*self.engine)
-                    .map(|list| Targets { list, unswept: Vec::new() }),
+            let calls = match &self.judge {
+                Some(judge) => Some(calls::of_requests(service, &*self.engine, judge)),
+                None => calls::of_clients(service, &*self.engine)
+                    .map(|list| TracedCalls { list, unswept: Vec::new() }),
             };
 
             // A system that fails without faults gets only random cases, which report that.
-            Plan::new(service, targets.unwrap_or_default())
+            Plan::new(service, calls.unwrap_or_default())
         })
     }
 }

@@ -1,33 +1,36 @@
 //! Puts the cases of a sweep in order.
 //!
-//! There is a case for each *target* (a call), each *deviation* (a fault or a hold) and each *step*
+//! There is a case for each traced call, each *deviation* (a fault or a hold) and each *step*
 //! of that call. Most campaigns run only the first few of them, so every prefix of the plan should
-//! be a fair sample: deviations and targets take turns, and steps are spread over the whole call.
+//! be a fair sample: deviations and calls take turns, and steps are spread over the whole call.
 
+use super::calls::{TracedCall, TracedCalls};
 use super::deviation::{self, Deviation};
-use super::targets::{Target, Targets};
 use service::Service;
 use service::scenario::ServiceCase;
 
 /// The cases of a sweep, in the order in which they run.
 pub(super) struct Plan {
-    targets: Vec<Target>,
+    calls: Vec<TracedCall>,
     cases: Vec<PlannedCase>,
-    /// See [`Targets::unswept`].
+    /// See [`TracedCalls::unswept`].
     pub(super) unswept: Vec<String>,
 }
 
 #[derive(Clone, Copy)]
 struct PlannedCase {
-    /// An index into the plan's targets.
-    target: usize,
+    /// An index into the plan's calls.
+    traced: usize,
     deviation: Deviation,
-    /// An index into that target's steps.
+    /// An index into that call's steps.
     step: usize,
 }
 
 impl Plan {
-    pub(super) fn new(service: &Service, Targets { list: targets, unswept }: Targets) -> Self {
+    pub(super) fn new(
+        service: &Service,
+        TracedCalls { list: calls, unswept }: TracedCalls,
+    ) -> Self {
         use Deviation::{
             Close, Crash, Duplicate, ErrorReply, Hold, IdleReset, LastingError, Outage, PowerLoss,
             Reset, Retry, Stall, Timeout,
@@ -49,11 +52,11 @@ impl Plan {
             &[PowerLoss, Outage],
         ];
 
-        // Plain retries come first: a target needs only one, and it is the simplest failure.
-        let mut cases = cases_with(service, &targets, &[Retry]);
-        cases.extend(interleave(&turns.map(|turn| cases_with(service, &targets, turn))));
+        // Plain retries come first: a call needs only one, and it is the simplest failure.
+        let mut cases = cases_with(service, &calls, &[Retry]);
+        cases.extend(interleave(&turns.map(|turn| cases_with(service, &calls, turn))));
 
-        Self { targets, cases, unswept }
+        Self { calls, cases, unswept }
     }
 
     pub(super) fn case_count(&self) -> u64 {
@@ -63,17 +66,21 @@ impl Plan {
     /// Builds the case at a position, unless the plan is shorter.
     pub(super) fn case(&self, service: &Service, position: u64) -> Option<ServiceCase> {
         let planned = self.cases.get(position as usize)?;
-        deviation::case(service, &self.targets[planned.target], planned.deviation, planned.step)
+        deviation::case(service, &self.calls[planned.traced], planned.deviation, planned.step)
     }
 }
 
-/// Returns all cases with these deviations, in which the deviations and the targets take turns.
-fn cases_with(service: &Service, targets: &[Target], deviations: &[Deviation]) -> Vec<PlannedCase> {
+/// Returns all cases with these deviations, in which the deviations and the calls take turns.
+fn cases_with(
+    service: &Service,
+    calls: &[TracedCall],
+    deviations: &[Deviation],
+) -> Vec<PlannedCase> {
     let mut lists = Vec::new();
     for &deviation in deviations {
-        for (index, target) in targets.iter().enumerate() {
-            let steps = ordered_steps(service, target, deviation).into_iter();
-            lists.push(steps.map(|step| PlannedCase { target: index, deviation, step }).collect());
+        for (index, traced) in calls.iter().enumerate() {
+            let steps = ordered_steps(service, traced, deviation).into_iter();
+            lists.push(steps.map(|step| PlannedCase { traced: index, deviation, step }).collect());
         }
     }
 
@@ -83,17 +90,17 @@ fn cases_with(service: &Service, targets: &[Target], deviations: &[Deviation]) -
 /// Returns the indices of the steps at which a deviation is possible, the most promising first.
 pub(crate) fn ordered_steps(
     service: &Service,
-    target: &Target,
+    traced: &TracedCall,
     deviation: Deviation,
 ) -> Vec<usize> {
     // A retry needs no step, so even a call without any has the index 0.
-    let indices = 0..target.steps.len().max(1);
+    let indices = 0..traced.steps.len().max(1);
     let possible =
-        indices.filter(|index| deviation::case(service, target, deviation, *index).is_some());
+        indices.filter(|index| deviation::case(service, traced, deviation, *index).is_some());
 
     // Bugs cluster around commits, so the few steps near a sync get every other turn.
     let (mut near_sync, others): (Vec<_>, Vec<_>) =
-        possible.partition(|index| target.steps.get(*index).is_some_and(|step| step.is_near_sync));
+        possible.partition(|index| traced.steps.get(*index).is_some_and(|step| step.is_near_sync));
 
     // These two make a caller repeat a write. That matters most for its commit, which comes last.
     if matches!(deviation, Deviation::Close | Deviation::ErrorReply) {

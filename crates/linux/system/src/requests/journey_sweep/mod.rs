@@ -1,4 +1,4 @@
-//! The sweep of a journey: which writes meet in which scene, and in what order.
+//! The sweep of a journey: which writes race in which scene, and in what order.
 //!
 //! Its cases are those of `[requests]`. But there are far more of them, and most bugs are at a
 //! commit. So a campaign has three parts, and by default runs only the first:
@@ -29,7 +29,7 @@ use crate::sweep::most_similar;
 use explorer::{Data, Finding};
 use node::Rng;
 use passes::{Pairs, PlannedCase};
-use scenes::{Meeting, Scenes};
+use scenes::{Partner, Scenes};
 use service::Service;
 use service::judging::Rehearsals;
 use service::scenario::sweep::{Account, Size, Sweep, Tallies, position, seed_at};
@@ -45,7 +45,7 @@ enum Round {
     Own,
     /// The write with the reads, with refused requests, and with later writes.
     Later,
-    /// The write with the earlier ones that it could not meet in their scenes.
+    /// The write with the earlier ones in whose scenes it does not succeed.
     Earlier,
 }
 
@@ -63,8 +63,8 @@ pub(crate) struct JourneySweep {
 
 #[derive(Default)]
 struct Stage {
-    /// The pairs that are new in it.
-    meetings: Vec<Meeting>,
+    /// The partners that it has found.
+    partners: Vec<Partner>,
     cases: Vec<PlannedCase>,
 }
 
@@ -99,11 +99,11 @@ impl JourneySweep {
         let pairs = &self.pairs.first;
         let mut cases = Vec::new();
 
-        let meetings = match round {
+        let partners = match round {
             Round::Own => {
-                cases.extend(
-                    scene.own.is_visible.then(|| passes::own(service, scene)).into_iter().flatten(),
-                );
+                if scene.own.is_visible {
+                    cases.extend(passes::own(service, scene));
+                }
                 Vec::new()
             }
             // Without a visible write, no case could show a wrong state.
@@ -113,22 +113,23 @@ impl JourneySweep {
             Round::Later => {
                 cases.extend(passes::further_own(service, scene));
                 cases.extend(caches::races(service, &self.scenes, scene));
-                let mut meetings = self.scenes.meet_refused(scene);
-                meetings.extend(self.scenes.meet_later(scene, pairs));
-                meetings
+                let mut partners = self.scenes.refused_partners(scene);
+                partners.extend(self.scenes.later_partners(scene, pairs));
+                partners
             }
             Round::Earlier => {
                 let count = self.scenes.writes().len();
+                // These are the stages of `Round::Later` for the earlier writes.
                 let earlier = (count..count + write).map(|index| self.stage(service, index));
-                let met = Vec::from_iter(earlier.flat_map(|stage| &stage.meetings));
-                self.scenes.meet_earlier(service, scene, pairs, &met)
+                let known = Vec::from_iter(earlier.flat_map(|stage| &stage.partners));
+                self.scenes.earlier_partners(service, scene, pairs, &known)
             }
         };
 
-        for Meeting { partner, .. } in &meetings {
-            cases.extend(passes::races_at_commits(service, &scene.own, partner));
+        for partner in &partners {
+            cases.extend(passes::races_at_commits(service, &scene.own, &partner.write));
         }
-        Some(Stage { meetings, cases })
+        Some(Stage { partners, cases })
     }
 
     /// Returns the stages that have been planned, up to the first that has not.
@@ -158,37 +159,40 @@ impl JourneySweep {
                 next / count + 1,
                 ROUNDS.len()
             )));
-            let batch = Vec::from_iter(next..(next + self.jobs).min((next / count + 1) * count));
+
+            // A batch stays within its round, because a later round needs the earlier ones.
+            let round_end = (next / count + 1) * count;
+            let batch = Vec::from_iter(next..round_end.min(next + self.jobs));
             process_pool::parallel_map(self.jobs, &batch, |index| _ = self.stage(service, *index));
             self.outlook.set_stage(None);
         }
     }
 
-    fn first_meetings(&self, service: &Service) -> Vec<&Meeting> {
+    fn first_partners(&self, service: &Service) -> Vec<&Partner> {
         self.plan_until(service, u64::MAX);
-        self.known_stages().flat_map(|stage| &stage.meetings).collect()
+        self.known_stages().flat_map(|stage| &stage.partners).collect()
     }
 
     fn rest(&self, service: &Service) -> &Stage {
         self.rest.get_or_init(|| {
-            let first = self.first_meetings(service);
+            let first = self.first_partners(service);
             let scenes = self.scenes.usable(service);
             let pairs = &self.pairs.left_out;
 
             self.outlook.set_stage(Some("planning: the other pairs".to_owned()));
             let later = process_pool::parallel_map(self.jobs, &scenes, |scene| {
-                self.scenes.meet_later(scene, pairs)
+                self.scenes.later_partners(scene, pairs)
             });
-            let met = Vec::from_iter(later.iter().flatten());
+            let known = Vec::from_iter(later.iter().flatten());
             let earlier = process_pool::parallel_map(self.jobs, &scenes, |scene| {
-                self.scenes.meet_earlier(service, scene, pairs, &met)
+                self.scenes.earlier_partners(service, scene, pairs, &known)
             });
             self.outlook.set_stage(None);
 
-            let meetings = Vec::from_iter(later.into_iter().chain(earlier).flatten());
-            let new = Vec::from_iter(&meetings);
+            let partners = Vec::from_iter(later.into_iter().chain(earlier).flatten());
+            let new = Vec::from_iter(&partners);
             let cases = passes::rest(service, &scenes, &first, &new, self.known_cases());
-            Stage { meetings, cases }
+            Stage { partners, cases }
         })
     }
 
@@ -208,11 +212,11 @@ impl JourneySweep {
         let requests = self.scenes.requests();
         let scene = self.scenes.get(service, requests.index_of(scene_of(saved)?)?).as_ref().ok()?;
         let names = calls_of(saved);
-        let target = self.scenes.probe(scene, requests.index_of(names.first()?)?)?.target;
+        let traced = self.scenes.try_write(scene, requests.index_of(names.first()?)?)?.traced;
 
         let hold = Deviation::Hold(requests.index_of(names.last()?));
         let deviations = [&[hold, Deviation::Duplicate][..], &passes::FAULTS].concat();
-        let planned = passes::at_each_step(service, &target, &deviations);
+        let planned = passes::at_each_step(service, &traced, &deviations);
         Some(planned.iter().filter_map(|planned| planned.build(service)).collect())
     }
 }
@@ -269,23 +273,24 @@ impl Sweep for JourneySweep {
         (cases > done).then_some(cases)
     }
 
-    /// Puts a random case in the scene of its batch, with the writes that meet there.
+    /// Puts a random case in the scene of its batch, with the writes that succeed there.
     fn adapt(&self, service: &Service, case: &mut ServiceCase) {
-        let meetings = &self.first_meetings(service);
+        let partners = &self.first_partners(service);
         let mut scenes = self.scenes.usable(service);
         scenes.retain(|scene| scene.own.is_visible);
 
         let choice = Rng::new(explorer::batch_of(case.seed)).below(scenes.len().max(1) as u64);
         let Some(scene) = scenes.get(choice as usize) else { return };
-        let mut cast = vec![&scene.own];
-        cast.extend(scene.partners(meetings));
+        let mut writes = vec![&scene.own];
+        writes.extend(scene.partners(partners));
 
         let mut rng = Rng::new(case.seed.0);
         for (index, call) in case.calls.iter_mut().enumerate() {
-            let member = if index == 0 { 0 } else { rng.below(cast.len() as u64) as usize };
-            call.op = Data::Text(cast[member].target.name.clone());
+            // The first call is the scene's own write.
+            let chosen = if index == 0 { 0 } else { rng.below(writes.len() as u64) as usize };
+            call.op = Data::Text(writes[chosen].traced.name.clone());
         }
-        service.move_to_scene(case, &scene.own.target.name, scene.own.target.call.at);
+        service.move_to_scene(case, &scene.own.traced.name, scene.own.traced.call.at);
     }
 
     fn account(&self, service: &Service, tallies: &Tallies) -> Option<Account> {

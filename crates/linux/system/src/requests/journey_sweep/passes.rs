@@ -6,11 +6,11 @@
 //! gets faults, because each partner has a scene of its own.
 
 use super::footprint;
-use super::scenes::{Meeting, Probed, Scene, journey};
+use super::scenes::{Partner, Scene, Write, journey};
+use crate::sweep::calls::TracedCall;
 use crate::sweep::deviation::{self, ATTEMPTS_TOGETHER, Deviation};
 use crate::sweep::plan::ordered_steps;
 use crate::sweep::steps;
-use crate::sweep::targets::Target;
 use Deviation::{
     Close, Crash, Duplicate, ErrorReply, Hold, IdleReset, LastingError, Outage, PowerLoss, Reset,
     Retry, Stall, StoreLoss, Timeout, Together,
@@ -67,57 +67,57 @@ impl Pairs {
 
 #[derive(Clone)]
 pub(super) struct PlannedCase {
-    target: Arc<Target>,
+    traced: Arc<TracedCall>,
     deviation: Deviation,
-    /// An index into the target's steps.
+    /// An index into the call's steps.
     step: usize,
 }
 
 impl PlannedCase {
     pub(super) fn build(&self, service: &Service) -> Option<ServiceCase> {
-        deviation::case(service, &self.target, self.deviation, self.step)
+        deviation::case(service, &self.traced, self.deviation, self.step)
     }
 }
 
 /// Returns the first cases of a write that a read shows.
 pub(super) fn own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
-    let target = &scene.own.target;
-    let mut cases = at_steps(service, target, &[Retry], &[0]);
-    cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
-    cases.extend(at_steps(service, target, &[Together(scene.own.index)], &[0]));
-    cases.extend(faults_at_commits(service, target, commits(target)));
-    cases.extend(store_losses(service, target));
-    cases.extend(errors_between_services(service, target));
+    let traced = &scene.own.traced;
+    let mut cases = at_steps(service, traced, &[Retry], &[0]);
+    cases.extend(at_steps(service, traced, &[Duplicate], &commits(traced)));
+    cases.extend(at_steps(service, traced, &[Together(scene.own.index)], &[0]));
+    cases.extend(faults_at_commits(service, traced, commits(traced)));
+    cases.extend(store_losses(service, traced));
+    cases.extend(errors_between_services(service, traced));
     cases
 }
 
 /// Returns the other cases of a scene that need no partner.
 pub(super) fn further_own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
-    let Probed { target, index, is_visible } = &scene.own;
+    let Write { traced, index, is_visible } = &scene.own;
     let mut cases = Vec::new();
     if *is_visible {
         cases.extend(at_steps(
             service,
-            target,
+            traced,
             &[Together(*index)],
             &attempts_together(&scene.own)[1..],
         ));
     } else {
         // Only its replies and a lock that it leaves behind can show a bug.
-        let last_commit = Vec::from_iter(commits(target).pop());
+        let last_commit = Vec::from_iter(commits(traced).pop());
         let race = if last_commit.is_empty() { Together(*index) } else { Duplicate };
-        cases.extend(at_steps(service, target, &[Retry], &[0]));
+        cases.extend(at_steps(service, traced, &[Retry], &[0]));
         cases.extend(at_steps(
             service,
-            target,
+            traced,
             &[race],
             &[last_commit.first().copied().unwrap_or(0)],
         ));
-        cases.extend(faults_at_commits(service, target, last_commit).into_iter().take(1));
+        cases.extend(faults_at_commits(service, traced, last_commit).into_iter().take(1));
     }
 
-    for target in &scene.repeated {
-        cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
+    for traced in &scene.repeated {
+        cases.extend(at_steps(service, traced, &[Duplicate], &commits(traced)));
     }
     cases
 }
@@ -127,8 +127,8 @@ pub(super) fn further_own(service: &Service, scene: &Scene) -> Vec<PlannedCase> 
 pub(super) fn rest<'a>(
     service: &Service,
     scenes: &[&Scene],
-    first: &[&Meeting],
-    new: &[&Meeting],
+    first: &[&Partner],
+    new: &[&Partner],
     done: impl Iterator<Item = &'a PlannedCase>,
 ) -> Vec<PlannedCase> {
     let mut commits = Vec::new();
@@ -140,18 +140,18 @@ pub(super) fn rest<'a>(
             commits.extend(races_at_commits(service, own, partner));
         }
 
-        for target in [&own.target].into_iter().chain(&scene.repeated) {
-            holds.extend(at_each_step(service, target, &[Duplicate]));
+        for traced in [&own.traced].into_iter().chain(&scene.repeated) {
+            holds.extend(at_each_step(service, traced, &[Duplicate]));
         }
         for partner in scene.partners(first).chain(scene.partners(new)) {
             let races = [Together(partner.index), Hold(Some(partner.index))];
-            holds.extend(at_each_step(service, &own.target, &races));
-            holds.extend(at_each_step(service, &partner.target, &[Hold(Some(own.index))]));
+            holds.extend(at_each_step(service, &own.traced, &races));
+            holds.extend(at_each_step(service, &partner.traced, &[Hold(Some(own.index))]));
         }
-        faults.extend(at_each_step(service, &own.target, &FAULTS));
+        faults.extend(at_each_step(service, &own.traced, &FAULTS));
     }
 
-    let key = |case: &PlannedCase| (Arc::as_ptr(&case.target), case.deviation, case.step);
+    let key = |case: &PlannedCase| (Arc::as_ptr(&case.traced), case.deviation, case.step);
     let mut seen: BTreeSet<_> = done.map(key).collect();
     let mut cases = [commits, holds, faults].concat();
     cases.retain(|case| seen.insert(key(case)));
@@ -160,20 +160,20 @@ pub(super) fn rest<'a>(
 
 pub(super) fn races_at_commits(
     service: &Service,
-    own: &Probed,
-    partner: &Probed,
+    own: &Write,
+    partner: &Write,
 ) -> Vec<PlannedCase> {
-    let are_apart = footprint::are_apart(&own.target.steps, &partner.target.steps);
+    let are_apart = footprint::are_apart(&own.traced.steps, &partner.traced.steps);
 
     let mut holds = Vec::new();
     for (held, rival) in [(own, partner), (partner, own)].into_iter().filter(|_| !are_apart) {
         // No read would show that this rival's update is lost. But it can still write old data
         // back, which one hold shows. A link may fill a cache before any commit.
-        let mut steps = commits(&held.target);
+        let mut steps = commits(&held.traced);
         if !rival.is_visible && !journey().is_link(rival.index) {
             steps = Vec::from_iter(steps.pop());
         }
-        holds.extend(at_steps(service, &held.target, &[Hold(Some(rival.index))], &steps));
+        holds.extend(at_steps(service, &held.traced, &[Hold(Some(rival.index))], &steps));
     }
 
     // No hold separates two uses of a variable that threads share. A server that keeps all of its
@@ -182,76 +182,76 @@ pub(super) fn races_at_commits(
         true => attempts_together(own),
         false => Vec::from_iter((own.is_visible && partner.is_visible).then_some(0)),
     };
-    [holds, at_steps(service, &own.target, &[Together(partner.index)], &attempts)].concat()
+    [holds, at_steps(service, &own.traced, &[Together(partner.index)], &attempts)].concat()
 }
 
 /// Numbers the attempts to race a write by preemptions. If its data is in the server's own memory
 /// or files, no message lies between its check and its update, so holds may not separate the two.
-fn attempts_together(write: &Probed) -> Vec<usize> {
-    let asks_store = steps::requests(&write.target.steps).next().is_some();
+fn attempts_together(write: &Write) -> Vec<usize> {
+    let asks_store = steps::requests(&write.traced.steps).next().is_some();
     Vec::from_iter(0..if write.is_visible && !asks_store { ATTEMPTS_TOGETHER } else { 1 })
 }
 
 fn faults_at_commits(
     service: &Service,
-    target: &Arc<Target>,
+    traced: &Arc<TracedCall>,
     mut commits: Vec<usize>,
 ) -> Vec<PlannedCase> {
     // A report shows the first case of each finding, and a later commit leaves more damage behind.
     commits.reverse();
-    let mut cases = at_steps(service, target, &[Reset, Crash], &commits);
+    let mut cases = at_steps(service, traced, &[Reset, Crash], &commits);
 
     // If the answer to a commit is lost, the server may repeat it, or undo only its other work.
-    let answers = commits.iter().filter_map(|commit| steps::reply_to(&target.steps, *commit));
-    cases.extend(at_steps(service, target, &[Reset, Close], &Vec::from_iter(answers)));
+    let answers = commits.iter().filter_map(|commit| steps::reply_to(&traced.steps, *commit));
+    cases.extend(at_steps(service, traced, &[Reset, Close], &Vec::from_iter(answers)));
 
     // A crash just after the reply shows whether the write was durable by then. If the test allows
     // no crash, and the server has no connection to a store, a reset can only lose that reply.
-    let reply = reply_to_client(target);
-    cases.extend(at_steps(service, target, &[PowerLoss], &reply));
+    let reply = reply_to_client(traced);
+    cases.extend(at_steps(service, traced, &[PowerLoss], &reply));
     if cases.is_empty() {
-        cases = at_steps(service, target, &[Reset], &reply);
-        cases.extend(at_steps(service, target, &[Stall], &commits));
+        cases = at_steps(service, traced, &[Reset], &reply);
+        cases.extend(at_steps(service, traced, &[Stall], &commits));
     }
     cases
 }
 
 /// Answers each HTTP call of one server to another with an error, before and after its effect. A
 /// read counts too, because its caller may take an error for "not found".
-fn errors_between_services(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
+fn errors_between_services(service: &Service, traced: &Arc<TracedCall>) -> Vec<PlannedCase> {
     let is_between_servers = |index: &usize| {
-        let step = &target.steps[*index];
-        step.is_answerable() && step.peer().is_some_and(|to| to.index() < target.case.nodes.len())
+        let step = &traced.steps[*index];
+        step.is_answerable() && step.peer().is_some_and(|to| to.index() < traced.case.nodes.len())
     };
-    let messages = (0..target.steps.len()).filter(is_between_servers).collect();
+    let messages = (0..traced.steps.len()).filter(is_between_servers).collect();
 
     // Each call is two messages.
     at_steps(
         service,
-        target,
+        traced,
         &[ErrorReply, LastingError],
         &first_and_last(messages, 2 * MAX_COMMITS),
     )
 }
 
 /// Stops each machine that has got a commit, once the client has its reply.
-fn store_losses(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
-    let commits = steps::commits(&target.steps).into_iter();
-    let stores = BTreeSet::from_iter(commits.filter_map(|commit| target.steps[commit].peer()));
+fn store_losses(service: &Service, traced: &Arc<TracedCall>) -> Vec<PlannedCase> {
+    let commits = steps::commits(&traced.steps).into_iter();
+    let stores = BTreeSet::from_iter(commits.filter_map(|commit| traced.steps[commit].peer()));
     let losses = Vec::from_iter(stores.into_iter().map(StoreLoss));
-    at_steps(service, target, &losses, &reply_to_client(target))
+    at_steps(service, traced, &losses, &reply_to_client(traced))
 }
 
-/// Returns the step that ends a target's reply, if it has one.
-fn reply_to_client(target: &Target) -> Vec<usize> {
+/// Returns the step that ends a call's reply, if it has one.
+fn reply_to_client(traced: &TracedCall) -> Vec<usize> {
     let is_for_client =
-        |step: &steps::Step| step.peer().is_some_and(|to| to.index() >= target.case.nodes.len());
-    Vec::from_iter(target.steps.iter().rposition(is_for_client))
+        |step: &steps::Step| step.peer().is_some_and(|to| to.index() >= traced.case.nodes.len());
+    Vec::from_iter(traced.steps.iter().rposition(is_for_client))
 }
 
-/// Returns the first and the last commits of a target.
-pub(super) fn commits(target: &Target) -> Vec<usize> {
-    first_and_last(steps::commits(&target.steps), MAX_COMMITS)
+/// Returns the first and the last commits of a call.
+pub(super) fn commits(traced: &TracedCall) -> Vec<usize> {
+    first_and_last(steps::commits(&traced.steps), MAX_COMMITS)
 }
 
 /// Drops steps from the middle, until at most `limit` are left.
@@ -264,13 +264,13 @@ fn first_and_last(mut steps: Vec<usize>, limit: usize) -> Vec<usize> {
 
 pub(super) fn at_each_step(
     service: &Service,
-    target: &Arc<Target>,
+    traced: &Arc<TracedCall>,
     deviations: &[Deviation],
 ) -> Vec<PlannedCase> {
     let mut cases = Vec::new();
     for &deviation in deviations {
-        let steps = ordered_steps(service, target, deviation).into_iter();
-        cases.extend(steps.map(|step| PlannedCase { target: target.clone(), deviation, step }));
+        let steps = ordered_steps(service, traced, deviation).into_iter();
+        cases.extend(steps.map(|step| PlannedCase { traced: traced.clone(), deviation, step }));
     }
     cases
 }
@@ -278,14 +278,14 @@ pub(super) fn at_each_step(
 /// Returns the cases with these deviations at these steps, as far as the test allows them.
 pub(super) fn at_steps(
     service: &Service,
-    target: &Arc<Target>,
+    traced: &Arc<TracedCall>,
     deviations: &[Deviation],
     steps: &[usize],
 ) -> Vec<PlannedCase> {
     let mut cases = Vec::new();
     for &deviation in deviations {
         cases.extend(steps.iter().map(|&step| PlannedCase {
-            target: target.clone(),
+            traced: traced.clone(),
             deviation,
             step,
         }));

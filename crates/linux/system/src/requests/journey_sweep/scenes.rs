@@ -1,20 +1,23 @@
-//! Finds the scenes of a journey that can be tested, and the writes that can meet in each.
+//! Finds where each write of a journey can be tested, and which other writes can race with it.
 //!
-//! A *scene* is the moment before a write. Its own write must succeed there as it did for the
-//! script. Another write is its *partner* if that succeeds there too. Of a pair, the later write
-//! moves forward to the earlier one's scene. If it cannot, say because it needs an id that does not
-//! exist yet, the earlier write is repeated in the later scene.
+//! A *scene* is the moment of the script just before a write, which is the scene's *own* write.
+//! That must succeed there as it did for the script. Another write is a *partner* if it succeeds
+//! there too. A write is *visible* if a read shows its effect.
+//!
+//! Take a script that creates an order, and then pays for it. Of such a pair, the later write is
+//! first tried in the scene of the earlier one. The payment fails there, because its order does not
+//! exist yet. So the earlier write is tried in the later scene, where it creates a second order.
 //!
 //! Only runs decide this. Sessions and users connect nearly all writes, so an analysis of their
-//! conflicts would save little.
+//! conflicts would save little. A write is identified by its index among the journey's requests.
 
 use super::passes::Pair;
 use crate::requests::journey::Journey;
 use crate::requests::judge::SerialJudge;
-use crate::sweep::targets::{Rehearsal, Target};
+use crate::sweep::calls::{Baseline, TracedCall};
 use checkers::Verdict;
 use explorer::output::one_line;
-use history::requests::{COLD, Outcome, Request, Requests};
+use history::requests::{COLD, Entry, Outcome, Request, Requests};
 use service::Service;
 use service::judging::Rehearsals;
 use service::scenario::scenes::set_scene;
@@ -23,23 +26,30 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// A write that succeeds in some scene.
-pub(super) struct Probed {
-    /// Its index among the journey's writes.
+/// A request that the script saw refused is tried in this many scenes before its own moment, and
+/// in this many after it. An earlier write usually causes the refusal, as by taking the last seat.
+const SCENES_BEFORE_REFUSAL: usize = 10;
+const SCENES_AFTER_REFUSAL: usize = 2;
+
+/// A write, as it has succeeded in one scene.
+pub(super) struct Write {
     pub(super) index: usize,
-    /// Whether the scene's state shows its effect.
     pub(super) is_visible: bool,
-    pub(super) target: Arc<Target>,
+    /// Its messages and disk writes there.
+    pub(super) traced: Arc<TracedCall>,
 }
 
+/// A scene that can be tested.
 pub(super) struct Scene {
-    pub(super) own: Probed,
+    pub(super) own: Write,
     /// Writes that have run once already. A second copy may take another path, such as an update in
     /// place of an insert, so two further copies overlap.
-    pub(super) repeated: Vec<Arc<Target>>,
-    pub(super) rehearsal: Rehearsal,
-    /// The time in which its write settles.
-    pub(super) time: Duration,
+    pub(super) repeated: Vec<Arc<TracedCall>>,
+    /// The idle system at this moment.
+    pub(super) baseline: Baseline,
+    /// The time that its own write takes, including its background work.
+    pub(super) settling_time: Duration,
+    /// The entries of `mask` that leave something out of its state.
     used_masks: BTreeSet<String>,
 }
 
@@ -51,10 +61,11 @@ pub(super) enum Obstacle {
     NoModel(String),
 }
 
-/// A partner, and the index of the write whose scene it is in.
-pub(super) struct Meeting {
+/// A write that succeeds in the scene of another.
+pub(super) struct Partner {
+    /// The index of that other write.
     pub(super) scene: usize,
-    pub(super) partner: Probed,
+    pub(super) write: Write,
 }
 
 /// The scenes of a journey. Each takes several runs, and is prepared when it is first needed.
@@ -64,17 +75,18 @@ pub(super) struct Scenes {
     all: Vec<OnceLock<Result<Scene, Obstacle>>>,
 }
 
-impl Probed {
+impl Write {
     /// Returns whether it can interfere with another write. A login that only reads cannot, but a
     /// link may fill a cache.
     pub(super) fn has_effect(&self) -> bool {
-        self.is_visible || self.target.has_commit() || journey().is_link(self.index)
+        self.is_visible || self.traced.has_commit() || journey().is_link(self.index)
     }
 }
 
 impl Scene {
-    pub(super) fn partners<'a>(&self, all: &[&'a Meeting]) -> impl Iterator<Item = &'a Probed> {
-        all.iter().filter(|meeting| meeting.scene == self.own.index).map(|meeting| &meeting.partner)
+    /// Selects its own partners among those of all scenes.
+    pub(super) fn partners<'a>(&self, all: &[&'a Partner]) -> impl Iterator<Item = &'a Write> {
+        all.iter().filter(|partner| partner.scene == self.own.index).map(|partner| &partner.write)
     }
 }
 
@@ -93,9 +105,29 @@ impl Scenes {
         Self { engine, judge, all: (0..count).map(|_| OnceLock::new()).collect() }
     }
 
+    /// Returns all requests of the journey: its writes, the refused ones, and one for the reads.
+    pub(super) fn requests(&self) -> &'static Requests {
+        self.judge.requests()
+    }
+
     /// Returns the requests that have a scene.
     pub(super) fn writes(&self) -> &'static [Request] {
         &self.requests().list[..self.all.len()]
+    }
+
+    /// Returns the scene before a write, and prepares it if needed.
+    pub(super) fn get(&self, service: &Service, write: usize) -> &Result<Scene, Obstacle> {
+        self.all[write].get_or_init(|| self.prepare(service, write))
+    }
+
+    /// Returns a scene only if it has been prepared.
+    pub(super) fn known(&self, write: usize) -> Option<&Result<Scene, Obstacle>> {
+        self.all[write].get()
+    }
+
+    /// Prepares all scenes, and returns those without an obstacle.
+    pub(super) fn usable(&self, service: &Service) -> Vec<&Scene> {
+        (0..self.all.len()).filter_map(|write| self.get(service, write).as_ref().ok()).collect()
     }
 
     /// Returns the entries of `mask` that name no read, and leave nothing out in these scenes.
@@ -108,149 +140,170 @@ impl Scenes {
         self.judge.declared_masks().iter().filter(|entry| !is_used(entry)).collect()
     }
 
-    /// Returns a scene only if it has been prepared.
-    pub(super) fn known(&self, write: usize) -> Option<&Result<Scene, Obstacle>> {
-        self.all[write].get()
-    }
-
-    pub(super) fn requests(&self) -> &'static Requests {
-        self.judge.requests()
-    }
-
-    /// Returns the scene before the write with this index.
-    pub(super) fn get(&self, service: &Service, write: usize) -> &Result<Scene, Obstacle> {
-        self.all[write].get_or_init(|| self.prepare(service, write))
-    }
-
-    pub(super) fn usable(&self, service: &Service) -> Vec<&Scene> {
-        (0..self.all.len()).flat_map(|write| self.get(service, write)).collect()
-    }
-
+    /// Replays the script up to a write, and runs that write alone.
     fn prepare(&self, service: &Service, index: usize) -> Result<Scene, Obstacle> {
-        let mut idle = service.calm_case(Vec::new(), setup_time(service));
-        set_scene(&mut idle, Some(&self.requests().list[index].name));
-        let runs = self.engine.runs(&idle);
+        let mut idle_case = service.calm_case(Vec::new(), setup_time(service));
+        set_scene(&mut idle_case, Some(&self.requests().list[index].name));
+        let runs = self.engine.runs(&idle_case);
 
-        let recorded = journey().exchange(journey().writes[index]).response.status;
-        let entry = self.judge.alone(&*runs, index)?;
-        if entry.reply.status != Some(recorded) {
-            let words = Vec::from_iter(entry.reply.text.split_whitespace()).join(" ");
-            let live = one_line(format!("{} {words}", entry.reply.summary).trim_end());
-            return Err(Obstacle::NotReplayed(format!(
-                "the script got {recorded}, a replay {live}"
-            )));
-        }
+        let result = self.judge.alone(&*runs, index)?;
+        check_status(index, &result)?;
         let is_visible = self.judge.is_visible(&*runs, index)?;
         let used_masks = self.judge.used_masks(&*runs)?;
 
-        let time = self.requests().wait + (entry.end - entry.start);
-        let rehearsal = Rehearsal::new(&*self.engine, idle, entry.start, time);
-        let target =
-            rehearsal.as_ref().and_then(|rehearsal| self.rehearse(rehearsal, &[index], time));
-        let Some((rehearsal, target)) = rehearsal.zip(target) else {
+        let failed = || {
             let why = "a run without faults fails: check `final` and the assertions";
-            return Err(Obstacle::NoModel(why.to_owned()));
+            Obstacle::NoModel(why.to_owned())
         };
+        let settling_time = self.settling_time(&result);
+        let baseline = Baseline::new(&*self.engine, idle_case, result.start, settling_time)
+            .ok_or_else(failed)?;
+        let traced = self.trace(&baseline, &[index], settling_time).ok_or_else(failed)?;
 
-        let own = Probed { index, is_visible, target };
-        let mut scene = Scene { own, repeated: Vec::new(), rehearsal, time, used_masks };
-        let previous = index.checked_sub(1).and_then(|previous| self.probe(&scene, previous));
-        scene.repeated.extend(previous.filter(|write| write.is_visible).map(|write| write.target));
-
-        // No scene follows the last write.
-        if index + 1 == self.all.len() && is_visible {
-            let second = self.rehearse(&scene.rehearsal, &[index, index], time);
-            scene.repeated.extend(second.filter(|target| target.has_commit()));
-        }
+        let own = Write { index, is_visible, traced };
+        let mut scene = Scene { own, repeated: Vec::new(), baseline, settling_time, used_masks };
+        scene.repeated = self.repeated_writes(&scene);
         Ok(scene)
     }
 
-    /// Watches a scene's twin with cold caches. Returns `None` unless its write succeeds there.
-    pub(super) fn cold(&self, scene: &Scene) -> Option<Rehearsal> {
-        let mut idle = scene.rehearsal.idle_case.clone();
-        set_scene(&mut idle, Some(&format!("{}{COLD}", scene.own.target.name)));
+    /// Traces the writes that can run for a second time in a scene.
+    fn repeated_writes(&self, scene: &Scene) -> Vec<Arc<TracedCall>> {
+        let index = scene.own.index;
+        let mut repeated = Vec::new();
 
-        let runs = self.engine.runs(&idle);
-        let entry = self.judge.alone(&*runs, scene.own.index).ok()?;
+        // The script has just made the previous write.
+        if index > 0
+            && let Some(previous) = self.try_write(scene, index - 1)
+            && previous.is_visible
+        {
+            repeated.push(previous.traced);
+        }
+
+        // No scene follows the last write, so it is repeated in its own.
+        if index + 1 == self.all.len()
+            && scene.own.is_visible
+            && let Some(second) = self.trace(&scene.baseline, &[index, index], scene.settling_time)
+            && second.has_commit()
+        {
+            repeated.push(second);
+        }
+        repeated
+    }
+
+    /// Returns the baseline of a scene in which no read has filled a cache yet, if its own write
+    /// succeeds and is visible there too.
+    pub(super) fn with_cold_caches(&self, scene: &Scene) -> Option<Baseline> {
+        let mut idle_case = scene.baseline.idle_case.clone();
+        set_scene(&mut idle_case, Some(&format!("{}{COLD}", scene.own.traced.name)));
+
+        let runs = self.engine.runs(&idle_case);
+        let result = self.judge.alone(&*runs, scene.own.index).ok()?;
         let is_visible = self.judge.is_visible(&*runs, scene.own.index).ok()?;
-        if entry.reply.outcome != Outcome::Acknowledged || !is_visible {
+        if result.reply.outcome != Outcome::Acknowledged || !is_visible {
             return None;
         }
-        Rehearsal::new(&*self.engine, idle, entry.start, scene.time)
+        Baseline::new(&*self.engine, idle_case, result.start, scene.settling_time)
     }
 
-    pub(super) fn rehearse(
+    /// Runs some requests in turn, and lists the steps of the last. Returns `None` if that fails.
+    pub(super) fn trace(
         &self,
-        rehearsal: &Rehearsal,
-        context: &[usize],
-        time: Duration,
-    ) -> Option<Arc<Target>> {
-        rehearsal.target(&*self.engine, self.requests(), context, time).map(Arc::new)
+        baseline: &Baseline,
+        requests: &[usize],
+        time_per_request: Duration,
+    ) -> Option<Arc<TracedCall>> {
+        baseline.trace(&*self.engine, self.requests(), requests, time_per_request).map(Arc::new)
     }
 
-    /// Tries a write in a scene. Returns `None` unless it succeeds there.
-    pub(super) fn probe(&self, scene: &Scene, index: usize) -> Option<Probed> {
-        let runs = self.engine.runs(&scene.rehearsal.idle_case);
-        let entry = self.judge.alone(&*runs, index).ok()?;
-        if entry.reply.outcome != Outcome::Acknowledged {
+    /// Runs a write alone in a scene. Returns `None` unless it succeeds there.
+    pub(super) fn try_write(&self, scene: &Scene, index: usize) -> Option<Write> {
+        let runs = self.engine.runs(&scene.baseline.idle_case);
+        let result = self.judge.alone(&*runs, index).ok()?;
+        if result.reply.outcome != Outcome::Acknowledged {
             return None;
         }
 
         let is_visible = self.judge.is_visible(&*runs, index).ok()?;
-        let time = self.requests().wait + (entry.end - entry.start);
-        Some(Probed { index, is_visible, target: self.rehearse(&scene.rehearsal, &[index], time)? })
+        let traced = self.trace(&scene.baseline, &[index], self.settling_time(&result))?;
+        Some(Write { index, is_visible, traced })
     }
 
-    /// Tries the later writes of a scene's pairs there.
-    pub(super) fn meet_later(&self, scene: &Scene, pairs: &[Pair]) -> Vec<Meeting> {
-        let own = pairs.iter().filter(|pair| pair.earlier == scene.own.index);
-        self.meet(scene, own.map(|pair| pair.later))
+    fn settling_time(&self, result: &Entry) -> Duration {
+        self.requests().wait + (result.end - result.start)
     }
 
-    /// Tries the earlier writes of a scene's pairs there, unless the two have `met`.
-    pub(super) fn meet_earlier(
+    /// Returns a scene's partners among the later writes of its pairs.
+    pub(super) fn later_partners(&self, scene: &Scene, pairs: &[Pair]) -> Vec<Partner> {
+        let own_pairs = pairs.iter().filter(|pair| pair.earlier == scene.own.index);
+        self.partners_among(scene, own_pairs.map(|pair| pair.later))
+    }
+
+    /// Returns a scene's partners among the earlier writes of its pairs. A pair is left out if
+    /// `known` shows that it races in the earlier scene already.
+    pub(super) fn earlier_partners(
         &self,
         service: &Service,
         scene: &Scene,
         pairs: &[Pair],
-        met: &[&Meeting],
-    ) -> Vec<Meeting> {
+        known: &[&Partner],
+    ) -> Vec<Partner> {
+        let own = &scene.own;
         // A write can succeed too early and do nothing, as the deletion of a missing row does.
-        let has_met = |earlier: usize| {
-            met.iter().any(|Meeting { scene: place, partner }| {
-                (*place, partner.index) == (earlier, scene.own.index)
-                    && (partner.is_visible || !scene.own.is_visible)
-            })
+        let does_its_work = |write: &Write| write.is_visible || !own.is_visible;
+        let races_already = |earlier: usize| {
+            let mut partners = known.iter().filter(|partner| partner.scene == earlier);
+            partners
+                .any(|partner| partner.write.index == own.index && does_its_work(&partner.write))
         };
         let has_effect =
             |write| self.get(service, write).as_ref().is_ok_and(|scene| scene.own.has_effect());
 
-        let own = pairs.iter().filter(|pair| pair.later == scene.own.index);
-        let earlier = own.map(|pair| pair.earlier);
-        self.meet(scene, earlier.filter(|write| has_effect(*write) && !has_met(*write)))
+        let own_pairs = pairs.iter().filter(|pair| pair.later == own.index);
+        let earlier = own_pairs.map(|pair| pair.earlier);
+        self.partners_among(
+            scene,
+            earlier.filter(|&write| has_effect(write) && !races_already(write)),
+        )
     }
 
-    /// Tries the requests that the script saw refused near a scene.
-    pub(super) fn meet_refused(&self, scene: &Scene) -> Vec<Meeting> {
-        /// In how many scenes before and after its own moment each is tried.
-        const REACH: [usize; 2] = [10, 2];
-
+    /// Returns a scene's partners among the requests that the script saw refused near it.
+    pub(super) fn refused_partners(&self, scene: &Scene) -> Vec<Partner> {
         let is_near = |request: &usize| {
             let step = journey().step_of(*request);
-            let next = journey().writes.partition_point(|write| Some(*write) < step);
-            (next.saturating_sub(REACH[0])..next + REACH[1]).contains(&scene.own.index)
+            let next_write = journey().writes.partition_point(|write| Some(*write) < step);
+            let first = next_write.saturating_sub(SCENES_BEFORE_REFUSAL);
+            (first..next_write + SCENES_AFTER_REFUSAL).contains(&scene.own.index)
         };
-        self.meet(scene, journey().refused_requests().filter(is_near))
+        self.partners_among(scene, journey().refused_requests().filter(is_near))
     }
 
-    fn meet(&self, scene: &Scene, candidates: impl Iterator<Item = usize>) -> Vec<Meeting> {
-        candidates
-            .filter(|_| scene.own.has_effect())
-            .filter_map(|other| self.probe(scene, other))
-            .filter(|other| other.is_visible || other.has_effect() && scene.own.is_visible)
-            .map(|partner| Meeting { scene: scene.own.index, partner })
-            .collect()
+    /// Tries writes in a scene, and keeps those whose race with its own write could show a bug:
+    /// both have an effect, and at least one is visible.
+    fn partners_among(&self, scene: &Scene, writes: impl Iterator<Item = usize>) -> Vec<Partner> {
+        let mut partners = Vec::new();
+        for index in writes {
+            if scene.own.has_effect()
+                && let Some(write) = self.try_write(scene, index)
+                && write.has_effect()
+                && (write.is_visible || scene.own.is_visible)
+            {
+                partners.push(Partner { scene: scene.own.index, write });
+            }
+        }
+        partners
     }
+}
+
+/// Checks that the replay of a write has got the same HTTP status as the script.
+fn check_status(write: usize, replayed: &Entry) -> Result<(), Obstacle> {
+    let recorded = journey().exchange(journey().writes[write]).response.status;
+    if replayed.reply.status == Some(recorded) {
+        return Ok(());
+    }
+
+    let body = Vec::from_iter(replayed.reply.text.split_whitespace()).join(" ");
+    let reply = one_line(format!("{} {body}", replayed.reply.summary).trim_end());
+    Err(Obstacle::NotReplayed(format!("the script got {recorded}, a replay {reply}")))
 }
 
 pub(super) fn journey() -> &'static Journey {

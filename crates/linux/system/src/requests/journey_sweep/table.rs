@@ -5,7 +5,7 @@
 
 use super::JourneySweep;
 use super::passes::MAX_COMMITS;
-use super::scenes::{Meeting, Obstacle, Scene, journey};
+use super::scenes::{Obstacle, Partner, Scene, journey};
 use crate::sweep::steps;
 use explorer::story::plural;
 use serde::Serialize;
@@ -36,7 +36,7 @@ enum Reach {
 
 pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies) -> Account {
     let stages = sweep.known_stages().chain(sweep.rest.get());
-    let meetings = Vec::from_iter(stages.flat_map(|stage| &stage.meetings));
+    let found = Vec::from_iter(stages.flat_map(|stage| &stage.partners));
     let length = sweep.known_cases().count() as u64;
     let is_planned = sweep.known_stages().count() == sweep.stages.len();
     let is_empty = is_planned && length == 0;
@@ -66,7 +66,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
         rows.push(Row {
             number: index + 1,
             name,
-            partners: partners(index, &meetings),
+            partners: partners(index, &found),
             cases: tallies.of(name).map(|(_, cases)| cases).sum(),
             result: result(name, scene, reach, tallies),
         });
@@ -91,7 +91,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
     let mut warnings = Vec::new();
     for index in journey().refused_requests() {
         let name = sweep.scenes.requests().list[index].name.as_str();
-        let partners = partners(index, &meetings);
+        let partners = partners(index, &found);
         let cases = tallies.of(name).map(|(_, cases)| cases).sum();
 
         let mut parts = results(name, tallies);
@@ -143,9 +143,9 @@ fn describe_refusal(name: &str, request: usize) -> String {
     )
 }
 
-/// Returns the numbers of the other writes that meet one, in any scene.
-fn partners(write: usize, meetings: &[&Meeting]) -> Vec<usize> {
-    let pairs = meetings.iter().map(|meeting| [meeting.scene, meeting.partner.index]);
+/// Returns the numbers of the other writes that race with one, in any scene.
+fn partners(write: usize, found: &[&Partner]) -> Vec<usize> {
+    let pairs = found.iter().map(|partner| [partner.scene, partner.write.index]);
     let mut all: BTreeSet<usize> = pairs.filter(|pair| pair.contains(&write)).flatten().collect();
     all.remove(&write);
     all.into_iter().map(|index| index + 1).collect()
@@ -267,10 +267,10 @@ fn left_out(sweep: &JourneySweep, scenes: &[&Scene]) -> Vec<String> {
         ));
     }
 
-    for target in scenes.iter().map(|scene| &scene.own.target) {
-        if let extra @ 1.. = steps::commits(&target.steps).len().saturating_sub(MAX_COMMITS) {
+    for traced in scenes.iter().map(|scene| &scene.own.traced) {
+        if let extra @ 1.. = steps::commits(&traced.steps).len().saturating_sub(MAX_COMMITS) {
             let commits = plural(extra, "commit");
-            lines.push(format!("  left out of the first pass: {commits} of `{}`", target.name));
+            lines.push(format!("  left out of the first pass: {commits} of `{}`", traced.name));
         }
     }
     if scenes.iter().any(|scene| !scene.own.is_visible) {

@@ -2,12 +2,12 @@
 //!
 //! A *call* is a scheduled request or client operation. Its *steps* are the messages and disk
 //! writes that it causes. The *sweep* tries a fault or a *hold* (a delay) at each step, because
-//! random faults rarely hit a gap such as that between a commit and its reply. A *target* is a call
-//! chosen for this.
+//! random faults rarely hit a gap such as that between a commit and its reply. To *trace* a call is
+//! to run it and list its steps, apart from the *baseline*: what the idle system does anyway.
 //!
-//! With `[requests]`, each request is a target. Client programs make many similar calls, and each
-//! step costs several runs, so they get one target for each pair of consecutive functions. For
-//! example, a `write` before a `read` is swept once, however often that pair occurs.
+//! With `[requests]`, each request is swept. Client programs make many similar calls, and each step
+//! costs several runs, so one call is swept for each pair of consecutive functions. For example, a
+//! `write` before a `read` is swept once, however often that pair occurs.
 //!
 //! Calls are spaced out, so that each step can be attributed to the latest call. Otherwise, a job
 //! that `pay` leaves in a queue could run during the next call and count as one of its steps.
@@ -34,8 +34,8 @@ const BACKGROUND: Duration = Duration::from_secs(2);
 /// The least time between two such operations.
 const MIN_GAP: Duration = Duration::from_millis(100);
 
-/// A call to sweep.
-pub(crate) struct Target {
+/// A call to sweep, with the steps that it takes without faults.
+pub(crate) struct TracedCall {
     pub(crate) name: String,
     /// A case without faults, and the call in it.
     pub(crate) case: ServiceCase,
@@ -47,7 +47,7 @@ pub(crate) struct Target {
     pub(crate) repeatable: Option<Range<u64>>,
 }
 
-impl Target {
+impl TracedCall {
     /// Returns whether the call commits to a store, or writes to a disk.
     pub(crate) fn has_commit(&self) -> bool {
         self.steps.iter().any(|step| step.is_commit || step.peer().is_none())
@@ -56,8 +56,8 @@ impl Target {
 
 /// The calls to sweep.
 #[derive(Default)]
-pub(crate) struct Targets {
-    pub(crate) list: Vec<Target>,
+pub(crate) struct TracedCalls {
+    pub(crate) list: Vec<TracedCall>,
     /// The requests whose steps are unknown, because a run without faults did not pass.
     pub(crate) unswept: Vec<String>,
 }
@@ -71,43 +71,42 @@ pub(crate) fn of_requests(
     service: &Service,
     engine: &dyn Rehearsals,
     judge: &SerialJudge,
-) -> Targets {
+) -> TracedCalls {
     let start = service.calm_case(Vec::new(), setup_time(service));
     let contexts = judge.contexts(&*engine.runs(&start));
-    let list = rehearse_all(service, engine, judge, &contexts).unwrap_or_default();
+    let list = trace_all(service, engine, judge, &contexts).unwrap_or_default();
 
     let mut unswept = Vec::new();
     for index in contexts.iter().filter_map(|context| context.last()) {
         let name = &judge.requests().list[*index].name;
-        if list.iter().all(|target| target.name != *name) {
+        if list.iter().all(|traced| traced.name != *name) {
             unswept.push(name.clone());
         }
     }
 
-    Targets { list, unswept }
+    TracedCalls { list, unswept }
 }
 
-/// Returns a target for each context whose run passes, or `None` if even the idle system fails.
-fn rehearse_all(
+/// Traces each context whose run passes. Returns `None` if even the idle system fails.
+fn trace_all(
     service: &Service,
     engine: &dyn Rehearsals,
     judge: &SerialJudge,
     contexts: &[Vec<usize>],
-) -> Option<Vec<Target>> {
+) -> Option<Vec<TracedCall>> {
     let setup = setup_time(service);
     let time_per_request = judge.requests().wait + service.calm_length();
     let longest_context = contexts.iter().map(Vec::len).max()? as u32;
 
     let idle_case = service.calm_case(Vec::new(), setup);
-    let rehearsal = Rehearsal::new(engine, idle_case, setup, time_per_request * longest_context)?;
-    let rehearse = |context: &Vec<usize>| {
-        rehearsal.target(engine, judge.requests(), context, time_per_request)
-    };
-    Some(contexts.iter().filter_map(rehearse).collect())
+    let baseline = Baseline::new(engine, idle_case, setup, time_per_request * longest_context)?;
+    let trace =
+        |context: &Vec<usize>| baseline.trace(engine, judge.requests(), context, time_per_request);
+    Some(contexts.iter().filter_map(trace).collect())
 }
 
-/// A system whose requests are run without faults, to learn their steps.
-pub(crate) struct Rehearsal {
+/// An idle system, against which requests are traced.
+pub(crate) struct Baseline {
     /// Its case without calls.
     pub(crate) idle_case: ServiceCase,
     /// What it does by itself.
@@ -115,9 +114,9 @@ pub(crate) struct Rehearsal {
     first_call: Duration,
 }
 
-impl Rehearsal {
+impl Baseline {
     /// Watches an idle system from the end of its `setup`, to learn its timers and heartbeats.
-    /// `length` is the time that a target may take. Returns `None` if that run fails.
+    /// `length` is the time that a call may take. Returns `None` if that run fails.
     pub(crate) fn new(
         engine: &dyn Rehearsals,
         idle_case: ServiceCase,
@@ -131,14 +130,14 @@ impl Rehearsal {
         Some(Self { idle_case, idle: steps::idle(&run, nanos(end)), first_call })
     }
 
-    /// Returns the last request of a context as a target, unless their run fails.
-    pub(crate) fn target(
+    /// Runs the requests of a context in turn, and traces the last. Returns `None` if that fails.
+    pub(crate) fn trace(
         &self,
         engine: &dyn Rehearsals,
         requests: &Requests,
         context: &[usize],
         time_per_request: Duration,
-    ) -> Option<Target> {
+    ) -> Option<TracedCall> {
         let mut calls = Vec::new();
         let mut at = self.first_call;
         for (id, index) in (0..).zip(context) {
@@ -152,7 +151,7 @@ impl Rehearsal {
         let run = engine.insight(&case)?;
         let time = run.invoked.get(&call.id)?.at..nanos(case.heal_at);
 
-        Some(Target {
+        Some(TracedCall {
             name: request.name.clone(),
             steps: steps::find(&run, time.clone(), &self.idle, case.nodes.len()),
             case,
@@ -169,7 +168,7 @@ fn healing_at(case: &ServiceCase, heal_at: Duration) -> ServiceCase {
 
 /// Returns one operation of the clients for each pair of consecutive functions, such as a `write`
 /// before a `read`. Returns `None` if the system fails without faults.
-pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<Vec<Target>> {
+pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<Vec<TracedCall>> {
     let ClientKind::Programs { operations, has_history, .. } = service.options().client_kind else {
         return None;
     };
@@ -190,7 +189,7 @@ pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<V
 
     let case = turns.case(service, first_call, &faulted);
     let run = engine.insight(&case)?;
-    let target = |id: u32| {
+    let trace = |id: u32| {
         let call = case.calls.iter().find(|call| call.id == id)?.clone();
         let next_call = case.calls.iter().map(|other| other.at).find(|at| *at > call.at);
         let time = run.invoked.get(&id)?.at..nanos(next_call.unwrap_or(case.heal_at));
@@ -207,10 +206,10 @@ pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<V
             false => format!("client {id}"),
         };
         let gets_faults = faulted.contains(&id);
-        Some(Target { name, case: case.clone(), call, steps, gets_faults, repeatable })
+        Some(TracedCall { name, case: case.clone(), call, steps, gets_faults, repeatable })
     };
 
-    Some(chosen.into_iter().filter_map(target).collect())
+    Some(chosen.into_iter().filter_map(trace).collect())
 }
 
 /// A schedule in which client programs take turns. A turn has the id of its first call.
