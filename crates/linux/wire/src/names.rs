@@ -1,7 +1,9 @@
-//! The one list of names that suggest a secret, for variables and for the keys in messages.
+//! Decides which names suggest a secret: those of variables, of keys in messages, and of the
+//! headers and fields in a journey.
 //!
 //! Some words are *ambiguous*. The variable `STRIPE_KEY` is a secret, but in a message `key=a` or
-//! `token=7` is usually an idempotency key or a fencing token, which a story must show.
+//! `token=7` is usually an idempotency key or a fencing token, which a trace must show. So each of the
+//! three has its own rule, and all of them include [`is_credential`].
 
 /// Words that name a credential anywhere in a name.
 const PARTS: [&str; 6] = ["PASSW", "PASSPHRASE", "SECRET", "CREDENTIAL", "_PASS_", "PWD"];
@@ -13,6 +15,19 @@ const AMBIGUOUS_PARTS: [&str; 2] = ["TOKEN", "KEY_"];
 const AMBIGUOUS_ENDS: [&str; 5] = ["KEY", "KEYS", "SALT", "AUTH", "PEPPER"];
 /// Words that remove the doubt before `KEY` or `TOKEN`, as in `api-key` and `accessToken`.
 const QUALIFIERS: [&str; 7] = ["API", "ACCESS", "ACCOUNT", "AUTH", "PRIVATE", "REFRESH", "SIGNING"];
+/// Endings that count in a journey, where they belong to a login. A name's separators are ignored.
+const HTTP_ENDS: [&str; 10] = [
+    "auth",
+    "authorization",
+    "csrf",
+    "jwt",
+    "nonce",
+    "pw",
+    "session",
+    "sessionid",
+    "signature",
+    "token",
+];
 /// Endings of names that only say where a secret is, such as `TOKEN_FILE`.
 const LOCATION_ENDS: [&str; 2] = ["_FILE", "_PATH"];
 
@@ -27,6 +42,15 @@ pub fn is_credential(name: &str) -> bool {
 /// Returns whether the name of a variable or a setting suggests that its value is secret.
 pub fn suggests_secret(name: &str) -> bool {
     is_credential(name) || has_word(name, &AMBIGUOUS_PARTS, &AMBIGUOUS_ENDS)
+}
+
+/// Returns whether a header or a field of a journey holds a credential, as `X-Session-Id` does.
+pub fn is_http_credential(name: &str) -> bool {
+    // A form may nest its names, as in `user[token]`.
+    let joined = name.to_lowercase().replace(['-', '_', ']'], "");
+    // Postman sends a random `Postman-Token` with each request.
+    let is_token = HTTP_ENDS.iter().any(|end| joined.ends_with(end)) && joined != "postmantoken";
+    is_token || is_credential(name)
 }
 
 fn has_word(name: &str, parts: &[&str], ends: &[&str]) -> bool {

@@ -10,25 +10,12 @@ use super::rewrite::Replacements;
 use service::driver::Transcript;
 use std::collections::BTreeSet;
 use wire::http::{self, Connection};
-use wire::names::is_credential;
+use wire::names::is_http_credential;
 
 /// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
 const MIN_LEN: usize = 6;
 /// The start of each of the [`placeholders`].
 const PLACEHOLDER: &str = "$CREDENTIAL_";
-/// The endings of names that stand for a credential here, besides those of [`is_credential`].
-const TOKEN_NAMES: [&str; 10] = [
-    "auth",
-    "authorization",
-    "csrf",
-    "jwt",
-    "nonce",
-    "pw",
-    "session",
-    "sessionid",
-    "signature",
-    "token",
-];
 
 /// Returns the distinct credentials of a script.
 pub(crate) fn of_exchanges(exchanges: &[Exchange]) -> Vec<String> {
@@ -102,10 +89,7 @@ fn quoted_arguments(text: &str) -> Vec<Field> {
 }
 
 fn is_secret(field: &Field) -> bool {
-    let name = field.name.to_lowercase().replace(['-', '_', ']'], "");
-    // Postman sends a random `Postman-Token` with each request.
-    let is_token = TOKEN_NAMES.iter().any(|end| name.ends_with(end)) && name != "postmantoken";
-    is_token || is_credential(&field.name)
+    is_http_credential(&field.name)
 }
 
 /// Returns the names that stand for credentials in the outputs that the oracle compares.
