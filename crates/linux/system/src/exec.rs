@@ -6,8 +6,7 @@
 //! exit codes below says why.
 
 use crate::assertions::Assertions;
-use crate::config::containers;
-use crate::config::file::{File, Group};
+use crate::config::{Group, System, containers};
 use crate::{machines, prepared, shell, test};
 use explorer::Verdict;
 use node::NodeId;
@@ -19,7 +18,6 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::pin::pin;
 use std::process::{Command, ExitStatus};
 use std::sync::OnceLock;
-use std::time::Duration;
 
 /// The exit code if the case does not run.
 const CANNOT_RUN: i32 = 2;
@@ -32,9 +30,6 @@ const NOT_FOUND: i32 = 127;
 /// A command that a signal has killed exits with this plus the signal, as in a shell.
 const SIGNAL_BASE: i32 = 128;
 
-/// The time limit for preparing the disks, unless the file sets `deadline_s`.
-const DEFAULT_DEADLINE_S: u64 = 60;
-
 /// The reason why a command has not run, with its documented exit code.
 pub(crate) struct Error {
     pub(crate) code: i32,
@@ -42,20 +37,19 @@ pub(crate) struct Error {
 }
 
 /// Replays the case, runs the command, and returns its exit status.
-pub(crate) fn run(name: &str, file: &File, exec: &Exec) -> Result<i32, Error> {
-    let place = find(file, &exec.machine).map_err(|why| Error { code: BAD_USAGE, why })?;
-    containers::load(file).map_err(|why| Error { code: BAD_INPUT, why })?;
+pub(crate) fn run(name: &str, system: &System, exec: &Exec) -> Result<i32, Error> {
+    let place = find(system, &exec.machine).map_err(|why| Error { code: BAD_USAGE, why })?;
+    containers::load(system).map_err(|why| Error { code: BAD_INPUT, why })?;
 
-    let seconds = file.deadline_s.map_or(DEFAULT_DEADLINE_S, |seconds| seconds.get().into());
-    let deadline = Duration::from_secs(seconds);
+    let deadline = system.file.deadline();
     let limits = Limits { deadline, loud: false, strace: None, unlisted_faults: None };
     let prepared =
-        prepared::obtain(name, file, &limits).map_err(|why| Error { code: CANNOT_RUN, why })?;
+        prepared::obtain(name, system, &limits).map_err(|why| Error { code: CANNOT_RUN, why })?;
 
     // A test's body can return only a verdict, so the command's result leaves it through a cell.
     let result = &OnceLock::new();
     let words = &command_words(exec);
-    let target = Target { file, place, exec, words };
+    let target = Target { system, place, exec, words };
     let body = async |trial| {
         _ = result.set(target.inspect(trial).await);
         Verdict::Holds
@@ -101,19 +95,17 @@ fn exit_code(verdict: Verdict, result: Option<&io::Result<ExitStatus>>) -> Resul
 /// A machine's place in the `tribunal.toml`.
 #[derive(Clone, Copy)]
 struct Place<'a> {
-    group: &'a Group,
+    group: Group<'a>,
     /// The position in the group, from 1.
     number: u16,
 }
 
 /// Finds a machine by its name: `db` if it is alone in its group, or else such as `db-2`.
-fn find<'a>(file: &'a File, machine: &str) -> Result<Place<'a>, String> {
+fn find<'a>(system: &'a System, machine: &str) -> Result<Place<'a>, String> {
     let mut names = Vec::new();
-    for (table, group) in &file.machines {
+    for group in system.groups() {
         for number in 1..=group.count() {
-            let host = group.host(table.get_ref());
-            let name =
-                if group.count() == 1 { host.to_owned() } else { format!("{host}-{number}") };
+            let name = group.machine_name(number);
             if name == machine {
                 return Ok(Place { group, number });
             }
@@ -130,7 +122,7 @@ fn find<'a>(file: &'a File, machine: &str) -> Result<Place<'a>, String> {
 /// The command, with its machine and its moment.
 #[derive(Clone, Copy)]
 struct Target<'a> {
-    file: &'a File,
+    system: &'a System,
     place: Place<'a>,
     exec: &'a Exec,
     words: &'a [String],
@@ -144,7 +136,7 @@ impl Target<'_> {
         driver.inspection().plan(self.exec.at);
 
         // Dropping the workload would kill its commands, and so end their transactions.
-        let mut workload = pin!(test::play(self.file, &trial, driver, assertions));
+        let mut workload = pin!(test::play(self.system, &trial, driver, assertions));
         tokio::select! {
             biased;
             () = driver.inspection().due() => {}
@@ -168,10 +160,10 @@ impl Target<'_> {
 
     /// Builds the command, with the environment of the machine's own program.
     fn command(self, driver: &Driver, node: NodeId) -> Command {
-        let Self { file, place: Place { group, number }, exec, words } = self;
+        let Self { system, place: Place { group, number }, exec, words } = self;
         let mut command = match group.container {
-            Some(_) => machines::with_variables(file, group, driver, Command::new(&words[0])),
-            None => shell::program(file, &group.env, words[0].as_ref()),
+            Some(_) => machines::with_variables(system, group, driver, Command::new(&words[0])),
+            None => shell::program(system, &group.table.env, words[0].as_ref()),
         };
         command.args(&words[1..]).env("PS1", format!("{}$ ", exec.machine));
         machines::identify(command, driver, node, number)

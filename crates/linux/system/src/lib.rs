@@ -15,6 +15,7 @@
 //! - `sweep`: plans one fault or hold at each step of a call
 //! - `history`, `assertions`: what programs report
 //! - `maelstrom`: nodes that speak Maelstrom's protocol
+//! - `options`: the file's settings, as `service` takes them
 //! - `test`: the trial, as the runner sees it
 //! - `command`: a test that is only a command, as in `tribunal test -- COMMAND`
 //! - `exec`: a command in the middle of a saved case
@@ -33,6 +34,7 @@ mod exec;
 mod history;
 mod machines;
 mod maelstrom;
+mod options;
 mod prepared;
 mod reach;
 mod requests;
@@ -43,5 +45,5 @@ mod test;
 mod workload;
 
 pub use config::compose::draft::{Draft, draft};
-pub use config::validate::lint;
+pub use config::load::lint;
 pub use test::play_role;

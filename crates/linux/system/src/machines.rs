@@ -1,9 +1,14 @@
 //! Prepares and starts a system's machines, and waits until they are ready.
+//!
+//! A machine is *ready* when it can serve: its `ready` says how that shows, or else its container's
+//! health check or port does. Without any of those, it gets `startup_time`. This module also limits
+//! the faults of each machine, and [`reach`](crate::reach) reports those limits.
 
 mod order;
 
 use crate::assertions::Assertions;
-use crate::config::file::{File, Group, Ready, Restart, Workload};
+use crate::config::file::{File, Ready};
+use crate::config::{Group, Restarts, System};
 use crate::shell;
 use crate::template_files;
 use futures_util::future::join_all;
@@ -12,7 +17,6 @@ use service::driver::{Driver, LIMIT, MEMBERS};
 use service::{Machine, Trial};
 use std::cell::Cell;
 use std::process::Command;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use toml::Spanned;
@@ -38,16 +42,18 @@ pub(crate) const HARSH: Faults = Faults::of(&[
 const NETWORK: Faults = Faults::of(&[FaultKind::Cut, FaultKind::SlowLink])
     .and(Faults::of_service(&[ServiceKind::Reset, ServiceKind::HalfOpen, ServiceKind::ErrorReply]));
 
+/// The machines of one run.
 pub(crate) struct Machines<'a> {
-    file: &'a File,
+    system: &'a System,
     driver: &'a Driver,
     assertions: &'a Assertions,
     pub(crate) members: Vec<Member<'a>>,
 }
 
+/// One machine of a group.
 pub(crate) struct Member<'a> {
     pub(crate) group_name: &'a str,
-    pub(crate) group: &'a Group,
+    pub(crate) group: Group<'a>,
     pub(crate) aliases: Vec<String>,
     /// Its position in its group, from 1.
     number: u16,
@@ -68,85 +74,43 @@ pub(crate) struct Member<'a> {
 impl<'a> Machines<'a> {
     /// Starts every machine after those that it needs, and waits for all.
     pub(crate) async fn start(
-        file: &'a File,
+        system: &'a System,
         trial: &Trial,
         driver: &'a Driver,
         assertions: &'a Assertions,
     ) -> Self {
+        let file = &system.file;
         let mut members = Vec::new();
-        for (name, group) in &file.machines {
-            let (group_name, count) = (name.get_ref(), group.count());
-            for (number, machine) in (1..).zip(trial.nodes(group.host(group_name), count..=count)) {
-                let id = driver.id(&machine);
-                let mut aliases: Vec<_> =
-                    group.aliases.iter().map(|alias| alias.get_ref().clone()).collect();
-                // A group of one has the plain name, as if it had no `count`.
-                if group.count.is_some() && count == 1 {
-                    aliases.insert(0, format!("{group_name}-1"));
-                }
-                let is_managed = group.is_service && driver.services().follows_docker();
-                if is_managed {
-                    aliases.extend(group.managed.names[usize::from(number - 1)].iter().cloned());
-                }
-                for alias in &aliases {
-                    machine.add_alias(alias);
-                    if alias.contains('.') {
-                        machine.add_alias(&format!("{alias}."));
-                    }
-                }
-                machine.may_lose(group.may_lose());
-                let may_leave = |workload: &Workload| {
-                    workload.leave.is_some() && workload.servers.as_ref() == Some(name)
-                };
-                if file.workload.iter().any(may_leave) {
-                    driver.members().allow_leaving(id);
-                }
-                group.container.iter().for_each(|container| machine.use_container(container));
-                if is_managed {
-                    driver.services().manage(id, group.managed.rules.clone());
-                }
-                members.push(Member {
-                    started: Cell::default(),
-                    aliases,
-                    group_name,
-                    group,
-                    number,
-                    id,
-                    machine,
-                    commands: Vec::new(),
-                    ready: Cell::new(0),
-                    has_health: Cell::new(false),
-                    startup: Cell::default(),
-                });
+        for group in system.groups() {
+            let machines = trial.nodes(group.host(), group.count()..=group.count());
+            for (number, machine) in (1..).zip(machines) {
+                members.push(Member::new(file, group, number, machine, driver));
             }
         }
+
+        let template = file.workload.as_ref().and_then(|workload| workload.template.as_ref());
         for member in &mut members {
-            if let Some(name) =
-                file.workload.as_ref().and_then(|workload| workload.template.as_ref())
-            {
+            if let Some(name) = template {
                 member.commands =
                     template_files::commands_of(&member.machine.folder(), name.get_ref());
             }
             member.limit_faults(file, driver);
         }
-        let all = Self { file, driver, assertions, members };
+
+        let all = Self { system, driver, assertions, members };
         if all.is_prepared() {
             driver.preparation().restore_system().await;
-        }
-        // No machine runs yet, because cases would lack whatever a setup did to it.
-        let mut unprepared: Vec<_> = all.members.iter().filter(|_| !all.is_prepared()).collect();
-        while let Some(next) =
-            unprepared.iter().position(|member| !unprepared.iter().any(|other| member.needs(other)))
-        {
-            all.prepare(unprepared.remove(next)).await;
+        } else {
+            all.prepare_each().await;
         }
         if driver.preparation().only_prepares() && !file.prepare {
             driver.preparation().end().await
         }
         assertions.forget_setups();
+
         join_all(all.members.iter().map(async |member| {
             all.run(member).await;
-            member.group.ready_count.fetch_add(1, Ordering::Relaxed);
+            system.running.add_ready(member.group_name);
         }))
         .await;
         all.flush();
@@ -155,7 +119,7 @@ impl<'a> Machines<'a> {
 
     /// Returns whether the run continues a system that has been started and set up before.
     pub(crate) fn is_prepared(&self) -> bool {
-        self.file.prepare && !self.driver.preparation().only_prepares()
+        self.system.file.prepare && !self.driver.preparation().only_prepares()
     }
 
     /// Stops each machine before those that it needs, and ends the preparation of the whole system.
@@ -186,20 +150,24 @@ impl<'a> Machines<'a> {
             .await;
     }
 
+    /// Returns the command that runs a script on a machine.
     pub(crate) fn command(&self, member: &Member<'_>, script: &str) -> Command {
-        match &member.group.container {
+        match member.group.container {
             Some(container) => self.contained(member, shell::in_container(container, script)),
-            None => self.identify(member, shell::script(self.file, &member.group.env, script)),
+            None => {
+                self.identify(member, shell::script(self.system, &member.group.table.env, script))
+            }
         }
     }
 
+    /// Adds a machine's variables to a command in its container.
     pub(crate) fn contained(&self, member: &Member<'_>, command: Command) -> Command {
-        self.identify(member, with_variables(self.file, member.group, self.driver, command))
+        self.identify(member, with_variables(self.system, member.group, self.driver, command))
     }
 
     /// Returns a machine's `run`, or else its image's entrypoint.
     async fn main_command(&self, member: &Member<'_>) -> Command {
-        match &member.group.run {
+        match &member.group.table.run {
             Some(script) => self.command(member, script.get_ref()),
             None => self.contained(member, self.driver.commands().entrypoint(member.id).await),
         }
@@ -209,17 +177,29 @@ impl<'a> Machines<'a> {
         identify(command, self.driver, member.id, member.number)
     }
 
+    /// Prepares each machine after those that it needs. No machine runs meanwhile, because cases
+    /// would lack whatever a setup did to it.
+    async fn prepare_each(&self) {
+        let mut waiting = Vec::from_iter(&self.members);
+        while let Some(next) =
+            waiting.iter().position(|member| !waiting.iter().any(|other| member.needs(other)))
+        {
+            self.prepare(waiting.remove(next)).await;
+        }
+    }
+
+    /// Fills a machine's first disk: with its `files`, its `setup`, and a prepared first start.
     async fn prepare(&self, member: &Member<'_>) {
-        if let Some(files) = &member.group.files {
+        if let Some(files) = &member.group.table.files {
             member.machine.load_disk(files.get_ref());
         }
-        if let Some(setup) = &member.group.setup {
+        if let Some(setup) = &member.group.table.setup {
             member.machine.setup(self.command(member, setup.get_ref())).await;
         }
-        if member.group.prepare.as_ref().is_some_and(|prepare| *prepare.get_ref()) {
+        if member.group.table.is_prepared() {
             let ready = async {
                 // An entrypoint's temporary server may pass `ready`, but accepts no connections.
-                if member.group.ready.is_some() {
+                if member.group.table.ready.is_some() {
                     self.driver.readiness().await_listener(member.id).await;
                 }
                 self.probe(member, true).await;
@@ -231,32 +211,39 @@ impl<'a> Machines<'a> {
         }
     }
 
+    /// Starts a machine once its dependencies allow that, and waits until it is ready.
     async fn run(&self, member: &Member<'_>) {
         let Member { group, machine, .. } = member;
         self.await_dependencies(member).await;
-        if group.is_job() && self.is_prepared() {
-            return member.ready.set(1);
-        } else if group.is_job() {
-            return self.run_job(member).await;
+        if group.is_job() {
+            // The jobs of a prepared system have run already.
+            return if self.is_prepared() {
+                member.ready.set(1)
+            } else {
+                self.run_job(member).await
+            };
         }
-        match &group.restart {
-            None | Some(Restart::Any(false)) => {}
-            Some(Restart::Any(true)) => self.driver.machines().supervise(member.id, None),
-            Some(Restart::OnFailure) => self.driver.machines().supervise_failures(member.id),
-            Some(Restart::Statuses(all)) => {
-                self.driver
-                    .machines()
-                    .supervise(member.id, Some(all.iter().copied().map(i32::from).collect()));
+
+        let machines = self.driver.machines();
+        match group.restarts() {
+            Restarts::Never => {}
+            Restarts::Always => machines.supervise(member.id, None),
+            Restarts::OnFailure => machines.supervise_failures(member.id),
+            Restarts::OnStatuses(statuses) => {
+                let statuses = statuses.iter().copied().map(i32::from).collect();
+                machines.supervise(member.id, Some(statuses));
             }
         }
-        if let Some(grace) = group.stop_grace {
+        if let Some(grace) = group.table.stop_grace {
             machine.stop_with_sigterm(grace.0);
         }
+
         let old = self.main_command(member).await;
-        match &group.upgrade {
+        match &group.table.upgrade {
             Some(new) => machine.run_versions(old, self.command(member, new.get_ref())),
             None => machine.run(old),
         }
+
         self.await_first_start(member).await;
         member.startup.set(self.driver.machines().uptime(member.id));
     }
@@ -273,7 +260,9 @@ impl<'a> Machines<'a> {
 
     /// Like [`await_ready`](Self::await_ready), but a machine without `ready` always gets its time.
     pub(crate) async fn await_start(&self, member: &Member<'_>) {
-        while member.group.ready.is_none() && !member.has_health.get() && !self.has_had_time(member)
+        while member.group.table.ready.is_none()
+            && !member.has_health.get()
+            && !self.has_had_time(member)
         {
             sleep(POLL_INTERVAL).await;
         }
@@ -281,9 +270,10 @@ impl<'a> Machines<'a> {
     }
 
     fn startup_time(&self) -> Duration {
-        self.file.startup_time.map_or(STARTUP_TIME, |time| time.0)
+        self.system.file.startup_time.map_or(STARTUP_TIME, |time| time.0)
     }
 
+    /// Returns whether a machine has run for its `startup_time`, or is not going to.
     fn has_had_time(&self, Member { id, machine, .. }: &Member<'_>) -> bool {
         let has_run = self.driver.machines().is_up(*id)
             && self.driver.machines().uptime(*id) >= self.startup_time();
@@ -293,12 +283,14 @@ impl<'a> Machines<'a> {
             || self.driver.machines().is_stopped(*id)
     }
 
+    /// Waits until a machine is ready, or has finished as a one-off task.
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
         let Member { id, ready, group, .. } = member;
         if group.is_job() || member.machine.is_lost() {
             return;
         }
         until(|| !self.driver.machines().is_stopping(*id)).await;
+
         let services = self.driver.services();
         tokio::select! {
             biased;
@@ -307,10 +299,11 @@ impl<'a> Machines<'a> {
             }
             () = self.probe(member, ready.get() != self.driver.machines().incarnation(*id)) => {}
         }
+
         if self.driver.machines().keeps_exiting(*id) {
             let works = self.driver.poll(|| !self.driver.machines().keeps_exiting(*id));
             if self.driver.recovery().is_enabled() && ready.get() > 0 {
-                // That phase decides whether the faults are to blame.
+                // The check of the recovery decides whether the faults are to blame.
                 timeout(LIMIT, works).await.ok();
             } else {
                 self.driver
@@ -319,6 +312,7 @@ impl<'a> Machines<'a> {
                     .await;
             }
         }
+
         ready.set(self.driver.machines().incarnation(*id));
         self.driver.readiness().note_ready(*id);
     }
@@ -327,10 +321,11 @@ impl<'a> Machines<'a> {
     async fn probe(&self, member: &Member<'_>, is_new: bool) {
         let Member { id, machine, ready, group, .. } = member;
         let incarnation = || self.driver.machines().incarnation(*id);
-        if group.ready.is_none() && group.container.is_some() {
+        if group.table.ready.is_none() && group.container.is_some() {
             member.has_health.set(self.driver.readiness().await_health(*id).await);
         }
-        match member.group.ready.as_ref().map(Spanned::get_ref) {
+
+        match group.table.ready.as_ref().map(Spanned::get_ref) {
             Some(Ready::Port(port)) => machine.wait_for_port(port.get()).await,
             Some(Ready::Command(text)) if text.trim().parse::<u16>().is_ok() => {
                 machine.wait_for_port(text.trim().parse().unwrap_or_default()).await;
@@ -350,6 +345,7 @@ impl<'a> Machines<'a> {
             }
             None if ready.get() == 0 && !member.has_health.get() => {
                 sleep(self.startup_time()).await;
+                // An early crash has taken a part of that time.
                 if incarnation() > 1 && self.driver.faults().has_crashed_early() {
                     sleep(self.startup_time()).await;
                 }
@@ -359,48 +355,96 @@ impl<'a> Machines<'a> {
     }
 }
 
-impl Member<'_> {
+impl<'a> Member<'a> {
+    /// Gives a machine the names, the container and the rules of its group.
+    fn new(file: &File, group: Group<'a>, number: u16, machine: Machine, driver: &Driver) -> Self {
+        let id = driver.id(&machine);
+        // The cases of earlier releases have neither Docker's names nor its rules.
+        let is_managed = group.managed.is_service && driver.services().follows_docker();
+
+        let mut aliases = Vec::new();
+        // A group of one has the plain name, as if it had no `count`.
+        if group.table.count.is_some() && group.count() == 1 {
+            aliases.push(format!("{}-1", group.name()));
+        }
+        aliases.extend(group.table.aliases.iter().map(|alias| alias.get_ref().clone()));
+        if is_managed {
+            aliases.extend(group.managed.names[usize::from(number - 1)].iter().cloned());
+        }
+        for alias in &aliases {
+            machine.add_alias(alias);
+            if alias.contains('.') {
+                machine.add_alias(&format!("{alias}."));
+            }
+        }
+
+        machine.may_lose(group.table.may_lose());
+        if let Some(workload) = &file.workload
+            && workload.leave.is_some()
+            && workload.servers.as_ref() == Some(group.key)
+        {
+            driver.members().allow_leaving(id);
+        }
+        if let Some(container) = group.container {
+            machine.use_container(container);
+        }
+        if is_managed {
+            driver.services().manage(id, group.managed.rules.clone());
+        }
+
+        Self {
+            group_name: group.name(),
+            group,
+            aliases,
+            number,
+            id,
+            machine,
+            commands: Vec::new(),
+            ready: Cell::new(0),
+            has_health: Cell::new(false),
+            started: Cell::default(),
+            startup: Cell::default(),
+        }
+    }
+
+    /// Limits the kinds of faults that hit this machine, unless it gets all those of the test.
     fn limit_faults(&self, file: &File, driver: &Driver) {
         let usual = file.unlisted_faults().unwrap_or(service::ALL_KINDS);
-        let kinds = match self.group.faults {
+        let mut kinds = match self.group.table.faults {
             _ if self.group.is_job() && file.prepare => Faults::NONE,
             Some(own) => own,
             None if self.group.is_job() => Faults::NONE,
             None if !self.commands.is_empty() => usual.only(NETWORK),
-            None if self.group.is_stock => {
+            None if self.group.managed.is_stock => {
                 driver.faults().shelter(self.id);
                 usual.without(HARSH)
             }
             None if self.group.managed.has_fixed_address => usual,
             None => return,
         };
-        let moves = Faults::NONE.with(ServiceKind::NewAddress);
-        driver.faults().limit(
-            self.id,
-            if self.group.managed.has_fixed_address { kinds.without(moves) } else { kinds },
-        );
+
+        if self.group.managed.has_fixed_address {
+            kinds = kinds.without(Faults::NONE.with(ServiceKind::NewAddress));
+        }
+        driver.faults().limit(self.id, kinds);
     }
 
     fn needs(&self, other: &Self) -> bool {
-        self.group.after.iter().any(|name| name.get_ref() == other.group_name)
+        self.group.table.after.iter().any(|name| name.get_ref() == other.group_name)
     }
 }
 
 /// Adds the file's variables to a command in a group's container.
 pub(crate) fn with_variables(
-    file: &File,
-    group: &Group,
+    system: &System,
+    group: Group<'_>,
     driver: &Driver,
     command: Command,
 ) -> Command {
     // A Compose file decides which of the shell's variables each service gets.
-    shell::with_variables(
-        command,
-        file,
-        &group.env,
-        &driver.commands().project(),
-        !group.is_service,
-    )
+    let gets_passed = !group.managed.is_service;
+    let project = driver.commands().project();
+    shell::with_variables(command, system, &group.table.env, &project, gets_passed)
 }
 
 /// Tells a command the name of its machine, that machine's position in its group, and the group.

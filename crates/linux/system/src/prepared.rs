@@ -10,7 +10,8 @@
 //! An entry is one line of JSON, followed by the bytes of the disks. The cache only saves time:
 //! whenever it cannot be used, the steps run.
 
-use crate::config::file::{File, Group};
+use crate::config::System;
+use crate::config::file::GroupTable;
 use crate::shell;
 use image::Cache;
 use service::driver::{find_image, host_fingerprint};
@@ -27,20 +28,20 @@ const UNUSED: &str = "seeds calls faults fault_period deadline_s allow_unchecked
 const ALONE: &str = "\n  note     no other machine runs during a machine's `setup` or `prepare`. \
     If it needs one, set `prepare = true` at the top of the file instead";
 
-impl Group {
+impl GroupTable {
     fn has_steps(&self) -> bool {
-        self.setup.is_some() || self.prepare.as_ref().is_some_and(|prepare| *prepare.get_ref())
+        self.setup.is_some() || self.is_prepared()
     }
 }
 
 /// Returns the file's settings without those that no step depends on. Changing `seeds`, for
 /// example, then keeps the disks.
-fn relevant_settings(file: &File) -> Option<toml::Table> {
-    let mut table: toml::Table = file.text.parse().ok()?;
+fn relevant_settings(system: &System) -> Option<toml::Table> {
+    let mut table: toml::Table = system.text.parse().ok()?;
     let is_used = |key: &str| !UNUSED.split(' ').any(|unused| unused == key);
 
     // The workload takes part only if the whole system is prepared.
-    table.retain(|key, _| is_used(key) && (file.prepare || key != "workload"));
+    table.retain(|key, _| is_used(key) && (system.file.prepare || key != "workload"));
     if let Some(toml::Value::Table(workload)) = table.get_mut("workload") {
         workload.retain(|key, _| is_used(key));
     }
@@ -48,39 +49,31 @@ fn relevant_settings(file: &File) -> Option<toml::Table> {
 }
 
 /// Returns the cache key: the `Debug` text of every input that is known before the steps run.
-fn key(file: &File) -> Option<String> {
-    let settings = relevant_settings(file)?;
+fn key(system: &System) -> Option<String> {
+    let file = &system.file;
+    let settings = relevant_settings(system)?;
     let path: Vec<_> = file.path.iter().map(|directory| shell::in_project(directory)).collect();
     let build = service::build_id()?;
-    let inputs = (build, shell::project(), settings, path, &file.passed, file.has_name_server());
+    let inputs = (build, shell::project(), settings, path, &system.passed, file.has_name_server());
     let mut key = format!("{inputs:?}");
 
     // Groups can come from a Compose file, and a tag can move to another image. The settings show
     // neither.
-    let image_id =
-        |container: &Option<_>| container.as_ref().and_then(find_image).map(|image| &image.id);
-    for (name, group) in &file.machines {
+    let image_id = |container: Option<_>| container.and_then(find_image).map(|image| &image.id);
+    for group in system.groups() {
         // An image can also fill a volume that another machine's step reads.
-        let image_matters = file.prepare || group.has_steps() || group.managed.shares_volume;
-        let image = if image_matters { image_id(&group.container) } else { None };
-        let aliases: Vec<_> = group.aliases.iter().map(toml::Spanned::get_ref).collect();
-        let grace = group.stop_grace.map(|time| time.0);
-        let inputs = (
-            name.get_ref(),
-            group.count(),
-            aliases,
-            grace,
-            &group.container,
-            &group.managed,
-            image,
-        );
+        let image_matters = file.prepare || group.table.has_steps() || group.managed.shares_volume;
+        let image = if image_matters { image_id(group.container) } else { None };
+        let aliases: Vec<_> = group.table.aliases.iter().map(toml::Spanned::get_ref).collect();
+        let grace = group.table.stop_grace.map(|time| time.0);
+        let inputs =
+            (group.name(), group.count(), aliases, grace, group.container, group.managed, image);
         key += &format!("{inputs:?}");
     }
 
-    if file.prepare
-        && let Some(workload) = &file.workload
-    {
-        key += &format!("{:?}", (&workload.container, image_id(&workload.container)));
+    if file.prepare {
+        let container = system.workload_container.as_ref();
+        key += &format!("{:?}", (container, image_id(container)));
     }
     Some(key)
 }
@@ -119,15 +112,16 @@ fn encode(prepared: &Prepared, began: Duration) -> Option<String> {
 /// Returns the disks of the test with this name, if it has a step that runs a program.
 pub(crate) fn obtain(
     name: &str,
-    file: &File,
+    system: &System,
     limits: &Limits,
 ) -> Result<Option<(Prepared, Vec<u8>)>, String> {
-    if !file.prepare && !file.machines.values().any(Group::has_steps) {
+    let file = &system.file;
+    if !file.prepare && !file.machines.values().any(GroupTable::has_steps) {
         return Ok(None);
     }
 
     let cache = Cache::user().ok().map(|cache| cache.disks());
-    let key = key(file);
+    let key = key(system);
     // A user who traces system calls wants to see those of the steps too.
     let slot = if limits.strace.is_none() { cache.zip(key) } else { None };
     if let Some((cache, key)) = &slot

@@ -10,11 +10,11 @@
 //! `postgres`, and so is not the user's own code.
 
 use crate::config::compose::table_name;
-use crate::config::file::{File, Group};
+use crate::config::{Group, System};
 use crate::machines::HARSH;
 use service::scenario::SHARED_KINDS;
 use service::{DESTRUCTIVE, Service};
-use world::parts::ServiceKind;
+use world::parts::{ServiceKind, fault_words};
 use world::{FaultKind, Faults};
 
 /// The kinds of faults that hit a disk.
@@ -30,7 +30,7 @@ const NEW_ADDRESS: Faults = Faults::of_service(&[ServiceKind::NewAddress]);
 const EARLY_CRASH: Faults = Faults::of_service(&[ServiceKind::EarlyCrash]);
 
 /// Returns a line for each gap. `listed` are the kinds of the whole test.
-pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
+pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<String> {
     // The shared kinds hit packets or calls instead of machines, and an upgrade applies only where
     // there is a new version, as a loss of data does only with `may_lose`. So no machine is said
     // to miss those, or a replacement.
@@ -38,12 +38,12 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
     let listed = listed.without(SHARED_KINDS.and(declared));
 
     let mut gaps = Vec::new();
-    for (name, group) in &file.machines {
+    for group in system.groups() {
         // The line about `prepare` below covers all jobs.
-        if file.prepare && group.is_job() {
+        if system.file.prepare && group.is_job() {
             continue;
         }
-        if let Some(gap) = of_machine(name.get_ref(), group, listed, service) {
+        if let Some(gap) = of_machine(group, listed, service) {
             gaps.push(gap);
         }
     }
@@ -51,18 +51,18 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
     // A disk fault hits one machine's disk, and a volume with several writers is on none.
     let disk_faults = service.faults.only(DISK);
     if !disk_faults.is_empty() {
-        for (volume, writers) in &file.composed.diskless {
+        for (volume, writers) in &system.composed.diskless {
             let kinds = disk_faults.list(", ");
             gaps.push(format!("the volume {volume} gets no {kinds}, because {}", sharing(writers)));
         }
     }
 
     // These parts of a Compose project are not simulated at all.
-    for name in &file.composed.skipped {
+    for name in &system.composed.skipped {
         let table = table_name(name);
         gaps.push(format!("{name} is skipped: remove `skip = true` from [machines.{table}]"));
     }
-    if let Some(path) = &file.composed.unread {
+    if let Some(path) = &system.composed.unread {
         gaps.push(format!(
             "{} is not read, although `docker compose` would: list it in `compose`",
             path.display()
@@ -70,7 +70,7 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
     }
 
     // Prepared steps run once, before any case, and the cases start from the resulting disks.
-    if file.prepare {
+    if system.file.prepare {
         let gap = "the first starts, the jobs and the workload's setup get no faults, because \
                    they are prepared: remove `prepare = true` from the top of the file";
         gaps.push(gap.to_owned());
@@ -100,8 +100,9 @@ fn sharing(writers: &[String]) -> String {
 }
 
 /// Describes the listed kinds that a group does not get, if that is a gap.
-fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> Option<String> {
-    let reached = service.faults_on(group.host(name));
+fn of_machine(group: Group<'_>, listed: Faults, service: &Service) -> Option<String> {
+    let name = group.name();
+    let reached = service.faults_on(group.host());
     let missing = listed.without(reached);
     if missing.is_empty() {
         return None;
@@ -115,8 +116,8 @@ fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> O
     // A task is a service that finishes by itself without being declared a job, such as one that
     // creates a bucket. A list of faults is not enough to interrupt it.
     let table = table_name(name);
-    let is_task = service.is_spared(group.host(name)) && group.managed.rules.may_finish;
-    if is_task && group.faults.is_none() && !group.is_job() {
+    let is_task = service.is_spared(group.host()) && group.managed.rules.may_finish;
+    if is_task && group.table.faults.is_none() && !group.is_job() {
         return Some(format!(
             "{name} gets no faults, because it is a one-off task. To interrupt it, set \
              `job = true` and `faults = \"early_crash\"` in [machines.{table}]"
@@ -131,8 +132,8 @@ fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> O
     // A group's list replaces its defaults, so suggest the union with what it already gets.
     let suggested =
         if group.is_job() { EARLY_CRASH } else { listed.and(reached).without(SHARED_KINDS) };
-    let suggested = suggested.list(",");
-    let kinds = missing.list(", ");
+    let suggested = fault_words(suggested, ",");
+    let kinds = fault_words(missing, ", ");
     let why = reason(group, missing);
     Some(format!(
         "{name} gets no {kinds}, because {why}. If it should survive that, set \
@@ -141,12 +142,12 @@ fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> O
 }
 
 /// Returns why a group does not get the `missing` kinds.
-fn reason(group: &Group, missing: Faults) -> &'static str {
+fn reason(group: Group<'_>, missing: Faults) -> &'static str {
     if group.is_job() {
         "it is a job"
-    } else if group.faults.is_some() {
+    } else if group.table.faults.is_some() {
         "it has its own list"
-    } else if group.is_stock && missing.without(HARSH.and(NEW_ADDRESS)).is_empty() {
+    } else if group.managed.is_stock && missing.without(HARSH.and(NEW_ADDRESS)).is_empty() {
         // A stock server is spared the kinds that it is not expected to survive, like `power_loss`.
         "it has no `build:`"
     } else {

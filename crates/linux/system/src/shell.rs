@@ -1,7 +1,11 @@
-//! The commands of a system, with their environment.
+//! Builds the commands of a system, with their environment.
+//!
+//! A command inherits nothing from the user's shell, so that a case runs alike on every host. It
+//! gets fixed defaults, and the variables that the file sets or passes on.
 
 use crate::assertions;
-use crate::config::file::{File, Variables};
+use crate::config::file::Variables;
+use crate::config::{System, vary};
 use service::Container;
 use service::driver::{DEFAULT_PATH, find_image};
 use std::collections::BTreeMap;
@@ -38,18 +42,24 @@ pub(crate) fn root(value: &str) -> Option<&'static Path> {
 fn split_name(text: &str) -> Option<(&str, &str)> {
     let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len());
     let braced = text.strip_prefix('{').and_then(|rest| rest.split_once('}'));
-    let split = braced.unwrap_or(text.split_at(end));
-    split.0.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some(split)
+    let (name, rest) = braced.unwrap_or(text.split_at(end));
+    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some((name, rest))
 }
 
 /// Returns the variables that a value mentions.
 pub(crate) fn references(value: &str) -> impl Iterator<Item = &str> {
-    value.split('$').skip(1).filter_map(|text| Some(split_name(text)?.0))
+    value.split('$').skip(1).filter_map(split_name).map(|(name, _)| name)
+}
+
+/// Returns whether `$name` refers to a variable of exactly this name.
+pub(crate) fn is_variable_name(name: &str) -> bool {
+    references(&format!("${name}")).eq([name])
 }
 
 /// Replaces [`PROJECT`] and the `passed` variables in a value that no shell will see.
 pub(crate) fn expand(value: &str, project: &Path, passed: &BTreeMap<String, String>) -> String {
-    let (mut parts, project) = (value.split('$'), project.to_string_lossy());
+    let project = project.to_string_lossy();
+    let mut parts = value.split('$');
     let mut expanded = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         expanded.extend(match split_name(part) {
@@ -71,21 +81,22 @@ pub(crate) fn in_project(path: &str) -> PathBuf {
 }
 
 /// Returns a command that runs a script. `own` overrides the file's variables.
-pub(crate) fn script(file: &File, own: &Variables, script: &str) -> Command {
-    let mut command = program(file, own, "sh".as_ref());
+pub(crate) fn script(system: &System, own: &Variables, script: &str) -> Command {
+    let mut command = program(system, own, "sh".as_ref());
     command.args(["-c", script]);
     command
 }
 
 /// Returns a command that runs an executable.
-pub(crate) fn program(file: &File, own: &Variables, executable: &Path) -> Command {
-    let path: String =
-        file.path.iter().map(|directory| format!("{}:", in_project(directory).display())).collect();
+pub(crate) fn program(system: &System, own: &Variables, executable: &Path) -> Command {
+    let directories = system.file.path.iter().map(|directory| in_project(directory));
+    let path: String = directories.map(|directory| format!("{}:", directory.display())).collect();
+
     let mut command = Command::new(executable);
     command.env("PATH", path + DEFAULT_PATH).env("LANG", "C.UTF-8");
     // Without this, ICU reads every time zone to find the local one.
     command.env("TZ", "UTC");
-    with_variables(command, file, own, project(), true)
+    with_variables(command, system, own, project(), true)
 }
 
 /// Returns the words of a script that needs no shell.
@@ -105,9 +116,10 @@ pub(crate) fn in_container(container: &Container, script: &str) -> Command {
 }
 
 /// Adds the variables that every command has, which sees the file's directory at `project`.
+/// `gets_passed` says whether it also has those of `pass_env`.
 pub(crate) fn with_variables(
     mut command: Command,
-    file: &File,
+    system: &System,
     own: &Variables,
     project: &Path,
     gets_passed: bool,
@@ -115,12 +127,14 @@ pub(crate) fn with_variables(
     command.env(PROJECT, project);
     // A crash would lose buffered output, and no cache outlives its case.
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
-    let variables = file.env.iter().chain(own);
-    command.envs(file.passed.iter().filter(|_| gets_passed));
+
+    // A later entry replaces an earlier one of the same name.
+    let variables = system.file.env.iter().chain(own);
+    command.envs(system.passed.iter().filter(|_| gets_passed));
     command.envs(
-        variables.map(|(name, value)| (name.get_ref(), expand(value, project, &file.passed))),
+        variables.map(|(name, value)| (name.get_ref(), expand(value, project, &system.passed))),
     );
-    command.envs(file.vary.iter().map(|(name, values)| (name.get_ref(), values.chosen())));
+    command.envs(vary::chosen(system));
     command.envs(RESERVED);
     command
 }

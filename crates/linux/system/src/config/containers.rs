@@ -1,45 +1,60 @@
 //! The containers that a file's machines and its workload run in.
+//!
+//! A container starts from an `image`, or from a Compose service. The keys of a machine's table
+//! then change it, as the flags of `docker run` would.
 
-use super::file::{File, Group, Ready, Script, WorkloadImage};
+use super::System;
+use super::file::{GroupTable, Ready, Script, WorkloadImage};
 use super::mistake::{Mistake, mistake};
+use crate::requests::declared;
 use crate::shell;
 use service::driver::load_image;
 use service::{Container, Mount};
 use toml::Spanned;
 
 /// Gives each table that has an image its container.
-pub(crate) fn describe(file: &mut File) -> Result<(), Mistake> {
-    for group in file.machines.values_mut() {
-        if let Some(image) = &group.image {
-            group.container =
-                Some(group.container.take().unwrap_or_default().image(image.get_ref()));
+pub(super) fn describe(system: &mut System) -> Result<(), Mistake> {
+    for (name, table) in &system.file.machines {
+        let derived = system.derived.entry(name.get_ref().clone()).or_default();
+        let mut container = derived.container.take();
+        if let Some(image) = &table.image {
+            container = Some(container.unwrap_or_default().image(image.get_ref()));
         }
-        apply_keys(group)?;
+
+        match container {
+            Some(container) => derived.container = Some(apply_keys(table, container)?),
+            None => check_without_image(table)?,
+        }
     }
-    if let Some(workload) = &mut file.workload
+
+    if let Some(workload) = &system.file.workload
         && let Some(WorkloadImage::Name(name)) = workload.image.as_ref().map(Spanned::get_ref)
     {
-        workload.container = Some(Container::new(name));
+        system.workload_container = Some(Container::new(name));
     }
     Ok(())
 }
 
-fn apply_keys(group: &mut Group) -> Result<(), Mistake> {
-    let Group { command, user, volumes, prepare, run, .. } = &*group;
-    let Some(mut container) = group.container.clone() else {
-        let keys = [
-            ("command", command.as_ref().map(Spanned::span)),
-            ("user", user.as_ref().map(Spanned::span)),
-            ("volumes", volumes.first().map(Spanned::span)),
-            ("prepare", prepare.as_ref().map(Spanned::span)),
-        ];
-        return match keys.into_iter().find_map(|(key, span)| Some((key, span?))) {
-            Some((key, span)) => {
-                mistake(&Spanned::new(span, ()), format!("`{key}` needs an `image`"))
-            }
-            None => Ok(()),
-        };
-    };
+/// Refuses the keys that only a container has.
+fn check_without_image(table: &GroupTable) -> Result<(), Mistake> {
+    let GroupTable { command, user, volumes, prepare, .. } = table;
+    let keys = [
+        ("command", command.as_ref().map(Spanned::span)),
+        ("user", user.as_ref().map(Spanned::span)),
+        ("volumes", volumes.first().map(Spanned::span)),
+        ("prepare", prepare.as_ref().map(Spanned::span)),
+    ];
+
+    for (key, span) in keys {
+        if let Some(span) = span {
+            return mistake(&Spanned::new(span, ()), format!("`{key}` needs an `image`"));
+        }
+    }
+    Ok(())
+}
+
+fn apply_keys(table: &GroupTable, mut container: Container) -> Result<Container, Mistake> {
+    let GroupTable { command, user, volumes, run, .. } = table;
     match command {
         Some(command) if run.is_some() => {
             return mistake(command, "`run` replaces the entrypoint and its `command`: keep one");
@@ -54,8 +69,7 @@ fn apply_keys(group: &mut Group) -> Result<(), Mistake> {
         container =
             container.mount(parse_volume(volume.get_ref()).or_else(|why| mistake(volume, why))?);
     }
-    group.container = Some(container);
-    Ok(())
+    Ok(container)
 }
 
 /// Parses `PATH`, `HOST:PATH` or `HOST:PATH:ro`.
@@ -78,42 +92,45 @@ fn parse_volume(text: &str) -> Result<Mount, String> {
 }
 
 /// Loads all images, and checks that each can run its table's commands.
-pub(crate) fn load(file: &File) -> Result<(), String> {
-    for (name, group) in &file.machines {
-        let ready = group.ready.iter().filter_map(|ready| match ready.get_ref() {
-            Ready::Command(text) => Some(text.as_str()),
-            _ => None,
-        });
-        let state =
-            file.workload.iter().flat_map(|workload| &workload.state).map(|state| state.get_ref());
-        let state = state
-            .filter(|state| state.machine() == Some(name.get_ref()))
-            .map(|state| state.script());
-        let scripts = texts([&group.setup, &group.run, &group.upgrade]).chain(ready).chain(state);
-        check(group.container.as_ref(), scripts)
-            .map_err(|why| format!("[machines.{name}]: {why}"))?;
+pub(crate) fn load(system: &System) -> Result<(), String> {
+    let workload = system.file.workload.as_ref();
+    let state = workload.and_then(|workload| workload.state.as_ref()).map(Spanned::get_ref);
+
+    for group in system.groups() {
+        let GroupTable { setup, run, upgrade, ready, .. } = group.table;
+        let mut scripts = Vec::from_iter(texts([setup, run, upgrade]));
+        if let Some(Ready::Command(script)) = ready.as_ref().map(Spanned::get_ref) {
+            scripts.push(script);
+        }
+        if let Some(state) = state.filter(|state| state.machine() == Some(group.name())) {
+            scripts.push(state.script());
+        }
+
+        check(group.container, &scripts)
+            .map_err(|why| format!("[machines.{}]: {why}", group.name()))?;
     }
-    file.workload.iter().try_for_each(|workload| {
-        // `fault` is a shell script.
-        let fault = workload.script.as_ref().map(|_| "fault $VERB");
-        let scripts = texts([&workload.setup, &workload.run, &workload.r#final]).chain(fault);
-        let requests = crate::requests::declared::scripts(file);
-        let scripts = scripts.chain(requests.iter().map(|request| request.get_ref().as_str()));
-        check(workload.container.as_ref(), scripts).map_err(|why| format!("[workload]: {why}"))
-    })
+
+    let Some(workload) = workload else { return Ok(()) };
+    let requests = declared::scripts(&system.file);
+    let mut scripts = Vec::from_iter(texts([&workload.setup, &workload.run, &workload.r#final]));
+    // The command `fault` is itself a shell script.
+    if workload.script.is_some() {
+        scripts.push("fault $VERB");
+    }
+    scripts.extend(requests.iter().map(|request| request.get_ref().as_str()));
+
+    check(system.workload_container.as_ref(), &scripts).map_err(|why| format!("[workload]: {why}"))
 }
 
 fn texts(scripts: [&Option<Script>; 3]) -> impl Iterator<Item = &str> {
     scripts.into_iter().flatten().map(|script| script.get_ref().as_str())
 }
 
-fn check<'a>(
-    container: Option<&Container>,
-    mut scripts: impl Iterator<Item = &'a str>,
-) -> Result<(), String> {
+/// Loads a container's image, and refuses a script that needs a shell if the image has none.
+fn check(container: Option<&Container>, scripts: &[&str]) -> Result<(), String> {
     let Some(container) = container else { return Ok(()) };
     let has_shell = load_image(container)?.has_shell;
-    match scripts.find(|script| !has_shell && shell::plain_words(script).is_none()) {
+    match scripts.iter().find(|script| !has_shell && shell::plain_words(script).is_none()) {
         Some(script) => Err(format!(
             "the image has no /bin/sh, which {script:?} needs: write only a program and arguments"
         )),

@@ -2,9 +2,32 @@
 
 use toml::Spanned;
 
-/// A mistake, and its offset in the text.
-pub(crate) struct Mistake(pub(crate) Option<usize>, pub(crate) String);
+/// A reason to refuse a file.
+pub(crate) struct Mistake {
+    /// The position in the text, in bytes, if one place is to blame.
+    pub(crate) offset: Option<usize>,
+    pub(crate) message: String,
+}
 
+/// Returns the error for a mistake in a key or a value.
 pub(crate) fn mistake<T, U>(at: &Spanned<T>, message: impl Into<String>) -> Result<U, Mistake> {
-    Err(Mistake(Some(at.span().start), message.into()))
+    Err(Mistake { offset: Some(at.span().start), message: message.into() })
+}
+
+/// Returns the error for a mistake that has no single place, such as a missing key.
+pub(crate) fn general_mistake<U>(message: impl Into<String>) -> Result<U, Mistake> {
+    Err(Mistake { offset: None, message: message.into() })
+}
+
+impl Mistake {
+    /// Formats the message for the file with this name and text, and quotes the line.
+    pub(super) fn describe(&self, name: &str, text: &str) -> String {
+        const MAX_QUOTED: usize = 200;
+
+        let message = &self.message;
+        let Some(offset) = self.offset else { return format!("{name}: {message}") };
+        let index = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+        let line = text.lines().nth(index).unwrap_or_default();
+        format!("{name}:{}: {message}\n    │ {line:.MAX_QUOTED$}", index + 1)
+    }
 }

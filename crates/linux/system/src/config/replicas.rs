@@ -162,9 +162,3 @@ fn check_servers(file: &File) -> Result<(), Mistake> {
     }
     Ok(())
 }
-
-/// Returns the name of the machines that clients call, if the file says which.
-pub(crate) fn servers(file: &File) -> Option<&str> {
-    let table = file.workload.as_ref()?.servers.as_ref()?;
-    Some(file.machines.get(table)?.host(table.get_ref()))
-}

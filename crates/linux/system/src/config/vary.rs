@@ -1,20 +1,16 @@
 //! The table `[vary]`: variables whose values differ from case to case.
 
+use super::System;
 use super::file::File;
 use super::mistake::{Mistake, mistake};
 use crate::shell;
 use serde::Deserialize;
 use service::driver::Driver;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The values of one variable. The first is the usual one.
 #[derive(Deserialize)]
 #[serde(try_from = "toml::Value")]
-pub(crate) struct Values {
-    all: Vec<String>,
-    /// The index of this run's. A process has only one run, or forks that share their values.
-    chosen: AtomicUsize,
-}
+pub(crate) struct Values(Vec<String>);
 
 impl TryFrom<toml::Value> for Values {
     type Error = &'static str;
@@ -26,33 +22,35 @@ impl TryFrom<toml::Value> for Values {
             scalar => Some(scalar.to_string()),
         };
 
-        let all = list.as_array().and_then(|values| Option::from_iter(values.iter().map(text)));
-        let all = all.filter(|all: &Vec<String>| !all.is_empty());
-        let all =
-            all.ok_or("expected a list of values with the usual one first, as in [5000, 5]")?;
-        Ok(Self { all, chosen: AtomicUsize::new(0) })
-    }
-}
-
-impl Values {
-    pub(crate) fn chosen(&self) -> &str {
-        &self.all[self.chosen.load(Ordering::Relaxed)]
+        let all: Option<Vec<String>> =
+            list.as_array().and_then(|values| values.iter().map(text).collect());
+        match all {
+            Some(all) if !all.is_empty() => Ok(Self(all)),
+            _ => Err("expected a list of values with the usual one first, as in [5000, 5]"),
+        }
     }
 }
 
 /// Takes the values of a run from its case.
-pub(crate) fn choose(file: &File, driver: &Driver) {
-    for (name, values) in &file.vary {
-        let index = driver.preparation().vary(name.get_ref(), &values.all);
-        values.chosen.store(index, Ordering::Relaxed);
+pub(crate) fn choose(system: &System, driver: &Driver) {
+    for (name, Values(values)) in &system.file.vary {
+        let index = driver.preparation().vary(name.get_ref(), values);
+        system.running.choose(name.get_ref(), index);
     }
+}
+
+/// Iterates over the variables' names, and their values in this run.
+pub(crate) fn chosen(system: &System) -> impl Iterator<Item = (&String, &String)> {
+    system.file.vary.iter().map(|(name, Values(values))| {
+        (name.get_ref(), &values[system.running.chosen(name.get_ref())])
+    })
 }
 
 /// Refuses a variable that could not vary, although the report would count its values.
 pub(super) fn check(file: &File) -> Result<(), Mistake> {
     for key in file.vary.keys() {
         let name = key.get_ref().as_str();
-        if !shell::references(&format!("${name}")).eq([name]) {
+        if !shell::is_variable_name(name) {
             return mistake(key, "expected the name of a variable, such as SNAPSHOT_EVERY");
         }
         let is_reserved = shell::RESERVED.iter().any(|(reserved, _)| *reserved == name);

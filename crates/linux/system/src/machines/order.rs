@@ -9,8 +9,8 @@
 //! it has succeeded.
 
 use super::{Machines, Member, until};
+use crate::config::Restarts;
 use crate::config::compose::{Condition, table_name};
-use crate::config::file::Restart;
 use explorer::Verdict;
 use explorer::output::describe_output;
 use service::driver::Fact;
@@ -78,7 +78,7 @@ impl Machines<'_> {
         };
 
         // The user's own `ready` takes precedence over a health check.
-        if member.group.ready.is_none()
+        if member.group.table.ready.is_none()
             && let Some(dependent) = dependents(Condition::Healthy).next()
         {
             // Its health may need a service that Docker would have started by now.
@@ -110,7 +110,7 @@ impl Machines<'_> {
     pub(super) async fn run_job(&self, member: &Member<'_>) {
         let command = self.main_command(member).await;
         let name = self.driver.name(member.id);
-        let limit = self.file.finish_timeout();
+        let limit = self.system.file.finish_timeout();
 
         let mut how = format!("is still running after {limit:?}");
         let attempts = async {
@@ -137,7 +137,7 @@ impl Machines<'_> {
     /// Returns the pause after a job's failed attempt, if it gets another. Docker's restart policy
     /// decides if the job has one, and otherwise its `restart` in the `tribunal.toml`.
     fn retry_delay(&self, job: &Member<'_>, attempt: u32) -> Option<Duration> {
-        let may_retry = matches!(job.group.restart, Some(Restart::Any(true) | Restart::OnFailure));
+        let may_retry = matches!(job.group.restarts(), Restarts::Always | Restarts::OnFailure);
         match self.driver.services().status(job.id) {
             Some(Status::Restarting(delay)) => Some(delay),
             Some(Status::Failed(_)) => None,

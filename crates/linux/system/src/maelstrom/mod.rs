@@ -18,7 +18,8 @@ mod topology;
 pub(crate) use ops::Kind;
 pub(crate) use topology::Topology;
 
-use crate::config::file::{File, Maelstrom, Variables};
+use crate::config::System;
+use crate::config::file::{Maelstrom, Variables};
 use crate::shell;
 use check::Check;
 use clients::Clients;
@@ -62,18 +63,20 @@ impl Maelstrom {
         Check::new(&(self.workload.get_ref().flags().to_owned() + &level))
     }
 
-    fn command(&self, file: &File) -> Command {
+    fn command(&self, system: &System) -> Command {
         let none = &Variables::new();
         match (&self.bin, &self.run) {
-            (Some(bin), _) => shell::program(file, none, &shell::in_project(bin.get_ref())),
-            (None, run) => shell::script(file, none, run.as_ref().map_or("", |run| run.get_ref())),
+            (Some(bin), _) => shell::program(system, none, &shell::in_project(bin.get_ref())),
+            (None, run) => {
+                shell::script(system, none, run.as_ref().map_or("", |run| run.get_ref()))
+            }
         }
     }
 }
 
 /// Runs the body of the trial.
 pub(crate) async fn run(
-    file: &File,
+    system: &System,
     maelstrom: &Maelstrom,
     trial: &Trial,
     driver: &Driver,
@@ -88,7 +91,7 @@ pub(crate) async fn run(
     tokio::spawn(services::serve(network.clone(), recovery_time.min(RECOVERY_TIME) / 2));
 
     let topology = (kind == Kind::Broadcast).then_some(maelstrom.topology);
-    let relay = Arc::new(Relay::new(network, maelstrom.command(file), topology));
+    let relay = Arc::new(Relay::new(network, maelstrom.command(system), topology));
     for (id, machine) in (0..).map(NodeId).zip(&machines) {
         let (relay, own) = (relay.clone(), machine.clone());
         machine.serve(move |_| relay.clone().run(id, own.clone()));
@@ -100,7 +103,7 @@ pub(crate) async fn run(
     };
     await_nodes().await;
     let election = if kind == Kind::LinKv { ELECTION_TIME } else { Duration::ZERO };
-    sleep(file.startup_time.map_or(election, |time| time.0)).await;
+    sleep(system.file.startup_time.map_or(election, |time| time.0)).await;
     script
         .clients(maelstrom.clients.map_or(count.clamp(3, 10), |clients| clients.0), move || {
             kind.ops()

@@ -15,8 +15,9 @@
 
 use super::keys::{Request, State};
 use super::pasted;
+use crate::config::System;
 use crate::config::file::{File, Script, Workload};
-use crate::config::mistake::{Mistake, mistake};
+use crate::config::mistake::{Mistake, general_mistake, mistake};
 use history::requests::{Requests, STATE};
 use serde::Deserialize;
 use service::REPEATS;
@@ -72,7 +73,8 @@ pub(crate) fn scripts(file: &File) -> Vec<Script> {
 }
 
 /// Checks these keys, and removes those that they replace.
-pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
+pub(crate) fn apply(system: &mut System) -> Result<(), Mistake> {
+    let System { file, warnings, .. } = system;
     let Some(workload) = &file.workload else { return check_without_state(file) };
     check_journey(file, workload)?;
     if !workload.has_requests() {
@@ -88,8 +90,8 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     check_names(file)?;
     workload.state.iter().try_for_each(|state| check_state(file, state))?;
 
-    remove_repeats(file);
-    adapt_commands(file)
+    remove_repeats(file, warnings);
+    adapt_commands(file, warnings)
 }
 
 /// Checks the keys that only a journey has.
@@ -101,27 +103,26 @@ fn check_journey(file: &File, workload: &Workload) -> Result<(), Mistake> {
         Some(journey) if !workload.pending.is_empty() && workload.canceled.is_none() => {
             mistake(journey, "`pending` needs `canceled`, which describes a canceled row")
         }
-        None if !workload.retry.is_empty() => Err(Mistake(
-            None,
-            "`retry` in [workload] needs a `journey`: in [requests], set `retry = true`".into(),
-        )),
+        None if !workload.retry.is_empty() => general_mistake(
+            "`retry` in [workload] needs a `journey`: in [requests], set `retry = true`",
+        ),
         None if workload.replies.is_some() || !workload.pending.is_empty() => {
-            Err(Mistake(None, "`replies` and `pending` in [workload] need a `journey`".into()))
+            general_mistake("`replies` and `pending` in [workload] need a `journey`")
         }
         _ => Ok(()),
     }
 }
 
 /// Applies the rules for [`pasted`] commands to the requests, `state`, `setup` and `final`.
-fn adapt_commands(file: &mut File) -> Result<(), Mistake> {
+fn adapt_commands(file: &mut File, warnings: &mut Vec<String>) -> Result<(), Mistake> {
     let servers = file.machines.iter().filter(|(_, group)| !group.is_job());
     let servers = Vec::from_iter(servers.map(|(name, _)| name.get_ref().as_str())).join(", ");
     let mut adapt = |name: &str, offset, script: &mut String, servers| {
         *script = pasted::with_plain_quotes(script);
         let named = |why| format!("`{name}` {why}");
-        let warnings =
-            pasted::check(script, servers).map_err(|why| Mistake(Some(offset), named(why)))?;
-        file.composed.warnings.extend(warnings.into_iter().map(named));
+        let doubts = pasted::check(script, servers)
+            .map_err(|why| Mistake { offset: Some(offset), message: named(why) })?;
+        warnings.extend(doubts.into_iter().map(named));
         Ok(())
     };
 
@@ -184,10 +185,10 @@ fn check_without_state(file: &File) -> Result<(), Mistake> {
     if let Some(workload) = &file.workload
         && (!workload.mask.is_empty() || !workload.exact.is_empty())
     {
-        return Err(Mistake(None, "`mask` and `exact` need [requests] and `state`".into()));
+        return general_mistake("`mask` and `exact` need [requests] and `state`");
     }
     if file.workload.as_ref().is_some_and(|workload| workload.canceled.is_some()) {
-        return Err(Mistake(None, "`canceled` needs [requests] and `state`".into()));
+        return general_mistake("`canceled` needs [requests] and `state`");
     }
     Ok(())
 }
@@ -206,9 +207,8 @@ fn check_conflicts(file: &File, workload: &Workload) -> Result<(), Mistake> {
     ];
     if let Some((key, _)) = keys.iter().find(|(_, is_set)| *is_set) {
         let requests = if workload.journey.is_some() { "a `journey`" } else { "[requests]" };
-        return Err(Mistake(
-            None,
-            format!("{requests} replaces the clients and their check: remove `{key}`"),
+        return general_mistake(format!(
+            "{requests} replaces the clients and their check: remove `{key}`"
         ));
     }
 
@@ -223,7 +223,7 @@ fn check_conflicts(file: &File, workload: &Workload) -> Result<(), Mistake> {
 
     // `mask` leaves a value out of the comparison, and `exact` insists on comparing it.
     if let Some(key) = workload.mask.iter().find(|key| workload.exact.contains(key)) {
-        return Err(Mistake(None, format!("{key:?} cannot be in both `mask` and `exact`")));
+        return general_mistake(format!("{key:?} cannot be in both `mask` and `exact`"));
     }
     Ok(())
 }
@@ -251,14 +251,14 @@ fn check_state(file: &File, state: &Spanned<State>) -> Result<(), Mistake> {
 
 /// Turns off the faults that deliver a request again. Each request is sent twice anyway, and the
 /// oracle must know of every copy.
-fn remove_repeats(file: &mut File) {
+fn remove_repeats(file: &mut File, warnings: &mut Vec<String>) {
     file.faults = file.faults.map(|kinds| kinds.without(REPEATS));
 
     for (name, group) in &mut file.machines {
         if group.duplicate.take().is_some() {
             let warning =
                 format!("{name} needs no `duplicate`: each of the [requests] is also sent twice");
-            file.composed.warnings.push(warning);
+            warnings.push(warning);
         }
     }
 }
@@ -272,7 +272,7 @@ fn check_names(file: &File) -> Result<(), Mistake> {
              another file",
             file.requests.len()
         );
-        return Err(Mistake(None, why));
+        return general_mistake(why);
     }
 
     for key in file.requests.keys() {

@@ -161,7 +161,7 @@ impl<'a> Attempt<'a> {
 
     /// Runs the command to its end, unless that takes too long.
     pub(super) async fn execute(&self, client: Option<u16>) -> Result<Ended, Uncounted> {
-        let Run { workload, file, .. } = self.run;
+        let Run { workload, system, .. } = self.run;
         let script = if self.is_update() { workload.update() } else { workload.read.as_ref() };
         let script = script.expect("a file with one of the commands has both");
         let mut command = self.run.command_at(script, self.assignment.server);
@@ -169,7 +169,7 @@ impl<'a> Attempt<'a> {
             command.env("TRIBUNAL_VALUE", self.value.to_string());
         }
 
-        let limit = file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
+        let limit = system.file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
         let recorded = self.run.driver.commands().exec_recorded(client, &command);
         self.run.await_end(self.key(), limit, !self.is_update(), recorded).await
     }

@@ -6,6 +6,9 @@
 //!
 //! The body also serves a script's `fault` commands, and repeats the HTTP requests that the kernel
 //! reports from tapped links. A script's calls and faults belong to the body, not to the case.
+//!
+//! The *first run* has no seed and no faults, so whatever fails in it is a mistake in the test. A
+//! *control* repeats a failed case without its faults, to show whether those are to blame.
 
 mod admin;
 mod client;
@@ -26,7 +29,8 @@ pub(crate) mod turns;
 mod uncounted;
 
 use crate::assertions::Assertions;
-use crate::config::file::{File, Workload};
+use crate::config::System;
+use crate::config::file::Workload;
 use crate::history::History;
 use crate::machines::Machines;
 use crate::requests::journey::Journey;
@@ -55,7 +59,7 @@ pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
 
 /// The state that the commands of one run share.
 pub(crate) struct Run<'a> {
-    pub(crate) file: &'a File,
+    pub(crate) system: &'a System,
     pub(crate) workload: &'a Workload,
     trial: &'a Trial,
     pub(crate) driver: &'a Driver,
@@ -82,36 +86,37 @@ pub(crate) struct Run<'a> {
 
 /// Runs the body of the trial.
 pub(crate) async fn run(
-    file: &File,
+    system: &System,
     workload: &Workload,
     trial: &Trial,
     driver: &Driver,
     assertions: &Assertions,
 ) -> Verdict {
+    let file = &system.file;
     let create_container =
-        async || driver.commands().use_container(workload.container.as_ref()?).await;
+        async || driver.commands().use_container(system.workload_container.as_ref()?).await;
     // A prepared system has files in that container too.
     let entrypoint = if file.prepare { create_container().await } else { None };
-    let machines = &Machines::start(file, trial, driver, assertions).await;
+    let machines = &Machines::start(system, trial, driver, assertions).await;
     let entrypoint = if file.prepare { entrypoint } else { create_container().await };
+
     let needs_entrypoint =
         workload.has_clients() && workload.run.is_none() && !workload.has_commands();
     if needs_entrypoint && entrypoint.is_none() {
         driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
     }
-    let (history, template) = Default::default();
-    let fresh_line = Cell::new((workload.clients() * workload.operations(file)).into());
+
     let run = Run {
-        file,
+        system,
         workload,
         trial,
         driver,
         machines,
         assertions,
-        template,
+        template: template::Template::default(),
         entrypoint,
-        history,
-        fresh_line,
+        history: RefCell::default(),
+        fresh_line: Cell::new((workload.clients() * workload.operations(file)).into()),
         samples: OnceCell::new(),
         tally: RefCell::default(),
         dialect: OnceCell::new(),
@@ -119,24 +124,50 @@ pub(crate) async fn run(
         lacks_final_update: Cell::new(false),
         scene: OnceCell::new(),
     };
-    if let Some(name) = workload.template.as_ref().filter(|_| !driver.preparation().only_prepares())
+    set_up(&run).await;
+    let quotas = run_with_faults(&run).await;
+
+    // A serial run only logs its results, which the oracle compares with those of the cases.
+    if let Some((requester, serial)) = run.requester().zip(driver.requests().serial()) {
+        requester.run_serially(serial).await;
+        return Verdict::Holds;
+    }
+
+    settle(&run).await;
+    let operations = match run.requester() {
+        Some(requester) => requester.finish().await,
+        None if workload.servers.is_some() => driver.calls().ended(),
+        None => quotas.iter().sum(),
+    };
+    conclude(&run, operations).await
+}
+
+/// Does everything that precedes the clients. A run that only prepares the disks ends here.
+async fn set_up(run: &Run<'_>) {
+    let Run { driver, workload, machines, .. } = *run;
+    let only_prepares = driver.preparation().only_prepares();
+    if let Some(name) = &workload.template
+        && !only_prepares
     {
         run.start_template(name.get_ref()).await;
     }
-    let has_template = workload.template.is_some();
+
     run.requester().into_iter().for_each(Requester::keep_setup_whole);
-    if let Some(setup) = workload.setup.as_ref().filter(|_| !machines.is_prepared()) {
+    if let Some(setup) = &workload.setup
+        && !machines.is_prepared()
+    {
         run.requester().into_iter().for_each(Requester::hide_recent_credentials);
-        run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
-            .await;
+        let command = run.exec(Role::Setup, Some(setup.get_ref()), 0);
+        run.within_limit("the workload's setup", command).await;
         run.requester().into_iter().for_each(Requester::hide_recent_credentials);
-    } else if let Some(requester) = run
-        .requester()
-        .filter(|_| !driver.preparation().only_prepares() && workload.journey.is_none())
+    } else if let Some(requester) = run.requester()
+        && !only_prepares
+        && workload.journey.is_none()
     {
         requester.warm_up().await;
     }
-    if driver.preparation().only_prepares() {
+
+    if only_prepares {
         if !run.history.borrow().entries.is_empty() {
             let why = "with `prepare`, the workload's setup cannot write to the history, because \
                        no case runs it: give the checker the initial state instead";
@@ -144,6 +175,7 @@ pub(crate) async fn run(
         }
         machines.keep().await
     }
+
     if workload.has_commands() {
         run.take_samples().await;
     }
@@ -151,6 +183,12 @@ pub(crate) async fn run(
         let scene = requester.enter_scene(journey).await;
         run.scene.get_or_init(|| scene);
     }
+}
+
+/// Runs the clients under the case's faults, and heals. Returns each client's number of operations.
+async fn run_with_faults(run: &Run<'_>) -> Vec<u16> {
+    let Run { driver, workload, machines, trial, .. } = *run;
+    let file = &run.system.file;
     driver.evidence().report(Event::Start(Parts {
         clients: workload.has_clients()
             && !file.allow_unchecked.iter().any(|allowed| allowed == "clients"),
@@ -160,51 +198,47 @@ pub(crate) async fn run(
     if !workload.makes_calls() {
         driver.clients().hide();
     }
-    let reads_state = workload.has_final() || has_template || workload.has_requests();
-    let faults = async {
+
+    let clients_and_heal = async {
         let clients = async |quotas: &[u16]| run.clients(quotas).await;
         let quotas = driver.clients().run(workload.clients(), clients, run.rehearse()).await;
-        match reads_state {
-            true => trial.heal().await,
-            false => driver.faults().heal_briefly().await,
+        if run.reads_state() {
+            trial.heal().await;
+        } else {
+            driver.faults().heal_briefly().await;
         }
         quotas
     };
-    let has_upgrade = file.machines.values().any(|group| group.upgrade.is_some());
+
+    let has_upgrade = file.machines.values().any(|table| table.upgrade.is_some());
     let may_leave = workload.leave.is_some();
-    let quotas = tokio::select! {
+    tokio::select! {
         biased;
-        quotas = faults => quotas,
+        quotas = clients_and_heal => quotas,
         never = machines.watch_upgrades(), if has_upgrade => never,
-        // The first run has its rehearsal instead.
-        never = driver.members().operate(&run), if may_leave && driver.seed().is_some() => never,
-    };
-    if let Some((requester, serial)) = run.requester().zip(driver.requests().serial()) {
-        requester.run_serially(serial).await;
-        return Verdict::Holds;
+        // The first run tries `leave` and `join` in `rehearse` instead.
+        never = driver.members().operate(run), if may_leave && driver.seed().is_some() => never,
     }
+}
+
+/// Waits until the machines are ready again, and have had their time to recover.
+async fn settle(run: &Run<'_>) {
+    let Run { driver, workload, machines, .. } = *run;
     machines.recover(true).await;
-    let wait = workload.recovery_time.filter(|_| reads_state).map(|time| time.0);
-    driver
-        .recovery()
-        .allow(
-            wait.or(driver.requests().declared().map(|requests| requests.wait)).unwrap_or_default(),
-        )
-        .await;
-    if has_template {
+
+    let recovery_time = workload.recovery_time.filter(|_| run.reads_state()).map(|time| time.0);
+    let wait = recovery_time.or(driver.requests().declared().map(|requests| requests.wait));
+    driver.recovery().allow(wait.unwrap_or_default()).await;
+
+    if workload.template.is_some() {
         run.finish_template().await;
     }
-    let operations = match run.requester() {
-        Some(requester) => requester.finish().await,
-        None if workload.servers.is_some() => driver.calls().ended(),
-        None => quotas.iter().sum(),
-    };
-    conclude(&run, operations).await
 }
 
 /// Runs the final command, and checks the history and the recovery.
 async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
-    let (Run { driver, workload, .. }, began) = (run, run.driver.now());
+    let Run { driver, workload, .. } = run;
+    let began = driver.now();
     match &workload.r#final {
         // It may wait forever for the work of clients that a control does not have.
         Some(_) if operations == 0 && driver.recovery().is_control() => {
@@ -263,6 +297,12 @@ impl Run<'_> {
         self.driver.requests().declared().map(|requests| Requester { run: self, requests })
     }
 
+    /// Returns whether anything looks at the system after the heal.
+    fn reads_state(&self) -> bool {
+        let workload = self.workload;
+        workload.has_final() || workload.template.is_some() || workload.has_requests()
+    }
+
     fn is_lost(&self, node: NodeId) -> bool {
         self.machines.members.iter().any(|member| member.id == node && member.machine.is_lost())
     }
@@ -319,6 +359,7 @@ impl Run<'_> {
         }
     }
 
+    /// Runs the clients, the requests and the script. `quotas` has each client's operations.
     async fn clients(&self, quotas: &[u16]) {
         let requests = join_all(self.requester().map(Requester::make_calls));
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0 && self.requester().is_none());
@@ -337,6 +378,7 @@ impl Run<'_> {
             all.await;
             return;
         }
+
         let began = self.driver.now();
         // The first run measures the clients, and ends if a machine fails.
         tokio::select! {
@@ -344,6 +386,8 @@ impl Run<'_> {
             () = self.driver.machines().failure() => {}
             () = self.within_limit("a client", all) => {}
         }
+
+        // A server that listens only on localhost is a common mistake.
         let is_served = |client| self.driver.network().has_sent_to(client, began);
         if let Some(why) = self.driver.network().unreachable_listener()
             && self.workload.template.is_none()
@@ -366,6 +410,7 @@ impl Run<'_> {
         turns.skip_unused().await;
     }
 
+    /// Runs the workload's `script`, and injects the faults that it asks for.
     async fn script(&self) {
         let Some(script) = &self.workload.script else { return };
         self.driver.clients().bound().await;
@@ -383,7 +428,7 @@ impl Run<'_> {
 
     /// Limits the time of something that no fault but an early crash can hit.
     async fn within_limit(&self, name: &str, work: impl Future) {
-        let limit = self.file.finish_timeout();
+        let limit = self.system.file.finish_timeout();
         if timeout(limit, work).await.is_err() {
             if self.driver.faults().has_crashed_early() {
                 let why = format!("{name} is still running after {limit:?}");
@@ -399,8 +444,8 @@ impl Run<'_> {
 
     /// Returns the command for a script, or else for the entrypoint of the workload's image.
     pub(crate) fn command(&self, script: Option<&str>) -> Command {
-        let Workload { container, env, .. } = self.workload;
-        let command = match (container, script, &self.entrypoint) {
+        let env = &self.workload.env;
+        let command = match (&self.system.workload_container, script, &self.entrypoint) {
             (Some(_), None, Some(entrypoint)) => {
                 let mut command = Command::new(entrypoint.get_program());
                 command.args(entrypoint.get_args());
@@ -408,12 +453,12 @@ impl Run<'_> {
             }
             (Some(container), ..) => shell::in_container(container, script.unwrap_or_default()),
             (None, ..) => {
-                let mut command = shell::script(self.file, env, script.unwrap_or_default());
+                let mut command = shell::script(self.system, env, script.unwrap_or_default());
                 command.current_dir(shell::project());
                 return command;
             }
         };
-        shell::with_variables(command, self.file, env, &self.driver.commands().project(), true)
+        shell::with_variables(command, self.system, env, &self.driver.commands().project(), true)
     }
 
     /// Returns that command with the variables of its role.
@@ -429,7 +474,8 @@ impl Run<'_> {
     /// Runs a command of the workload, and judges its exit status.
     async fn exec(&self, role: Role, script: Option<&str>, operations: u16) {
         let command = self.command_of(role, script, operations);
-        let (driver, start) = (self.driver, self.driver.now());
+        let driver = self.driver;
+        let start = driver.now();
         let turns = Turns::new(self, role, operations);
         let output = loop {
             match Client::new(self, role, &turns).run(&command).await {
@@ -443,9 +489,11 @@ impl Run<'_> {
             driver.evidence().report(Event::Exit(role));
             return turns.skip_unused().await;
         }
+
         let message = format!("{} ends with {}", role.describe(), describe_output(&output));
         // With these statuses, the shell could not start the program.
         let is_missing = matches!(output.status.code(), Some(126 | 127));
+        // A command that could not even start is a mistake in the test, and no violation.
         let who = match role {
             Role::Setup => Some("setup").filter(|_| driver.faults().has_crashed_early()),
             _ if is_missing
@@ -461,6 +509,7 @@ impl Run<'_> {
             let hint = driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
             return driver.refuse(message + &hint.unwrap_or_default()).await;
         };
+
         let place = format!("{who}, {} {}", output.status, gist(&error_line(&output)));
         let anomaly = Anomaly::new("workload", "nonzero exit", message);
         let place = place.trim_end().to_owned().into();

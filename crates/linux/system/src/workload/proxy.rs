@@ -38,7 +38,8 @@ impl Drop for Held<'_> {
 /// Returns the marks of a machine's `duplicate` that a request reaches, or all of them. Some case
 /// must reach each, or else a mistyped path would test nothing.
 fn marks(member: &Member<'_>, request: Option<&Request>) -> Vec<String> {
-    let Some(Duplicate { paths, header }) = member.group.duplicate.as_ref().map(Spanned::get_ref)
+    let Some(Duplicate { paths, header }) =
+        member.group.table.duplicate.as_ref().map(Spanned::get_ref)
     else {
         return Vec::new();
     };
@@ -56,7 +57,8 @@ impl Run<'_> {
     /// Watches a client's requests, and repeats those that the case has chosen.
     pub(super) async fn repeat_requests<T>(&self, client: Option<u16>, turns: &Turns<'_>) -> T {
         let members = self.machines.members.iter();
-        let members: Vec<_> = members.filter(|member| member.group.duplicate.is_some()).collect();
+        let members: Vec<_> =
+            members.filter(|member| member.group.table.duplicate.is_some()).collect();
         let Some(client) = client.filter(|_| !members.is_empty()) else {
             return std::future::pending().await;
         };

@@ -46,7 +46,8 @@ fn fingerprint(fields: &Value) -> u64 {
 impl Run<'_> {
     /// Runs the phase. The final command, if any, has been told of `operations` and `took` a time.
     pub(super) async fn check_recovery(&self, operations: u16, took: Duration) {
-        let Self { driver, workload, file, .. } = *self;
+        let Self { driver, workload, .. } = *self;
+        let file = &self.system.file;
         let recovery = driver.recovery();
         let has_final = workload.has_final();
         let is_idle = workload.is_idle() && !has_final;

@@ -93,7 +93,7 @@ impl Run<'_> {
             ["wait-ready", name] => self.machines.await_ready(self.member(name)?).await,
             ["wait-for-output", name, text] => {
                 // This must end before the script's own time does.
-                let limit = self.file.finish_timeout() * 2 / 3;
+                let limit = self.system.file.finish_timeout() * 2 / 3;
                 self.driver.readiness().await_line(self.member(name)?.id, text, limit).await;
                 let sent = nanos(self.driver.now());
                 self.driver.evidence().report(Event::Reply { to: Role::Script, sent });
@@ -168,7 +168,7 @@ impl Run<'_> {
             members.push(self.member(name)?);
         }
         for member in members {
-            match (&member.group.upgrade, is_new) {
+            match (&member.group.table.upgrade, is_new) {
                 (None, _) => {
                     return Err(format!("[machines.{}] has no `upgrade`", member.group_name));
                 }

@@ -13,9 +13,14 @@ pub(crate) enum Condition {
     Completed,
 }
 
-/// The settings of a service for which a machine's table has no key.
+/// The settings of a service for which a machine's table has no key. A group that is no service has
+/// the defaults.
 #[derive(Default, Debug)]
 pub(crate) struct Managed {
+    /// Whether the group is a service of the Compose file.
+    pub(crate) is_service: bool,
+    /// Whether that service has no `build:`, and so is not the user's own code.
+    pub(crate) is_stock: bool,
     pub(crate) rules: Rules,
     /// The entries of `after` that stem from `depends_on`.
     pub(crate) conditions: BTreeMap<String, Condition>,
@@ -24,6 +29,7 @@ pub(crate) struct Managed {
     /// The further names of each replica.
     pub(crate) names: Vec<Vec<String>>,
     pub(crate) has_fixed_address: bool,
+    /// Whether it has a named volume that another container mounts too.
     pub(crate) shares_volume: bool,
     /// The sources of the volumes that it may write.
     pub(crate) volumes: BTreeSet<String>,
@@ -35,10 +41,11 @@ pub(crate) struct Composed {
     pub(crate) builds: build::Plan,
     /// The override file that `compose` does not list.
     pub(crate) unread: Option<PathBuf>,
+    /// The contents of the `secrets`, by name.
     pub(crate) secrets: BTreeMap<String, String>,
     /// The settings of which a saved case has hashes.
     pub(crate) hashed: BTreeMap<String, String>,
-    pub(crate) warnings: Vec<String>,
+    /// The services that `skip` leaves out.
     pub(crate) skipped: Vec<String>,
     /// The volumes that are on no machine's disk, each with the servers that may write it.
     pub(crate) diskless: Vec<(String, Vec<String>)>,

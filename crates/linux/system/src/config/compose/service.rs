@@ -48,10 +48,23 @@ pub(crate) struct Service {
     pub(crate) ignored: BTreeSet<String>,
 }
 
+impl Service {
+    /// Iterates over the sources of its mounts, as far as they have one.
+    pub(super) fn volume_sources(&self) -> impl Iterator<Item = &str> {
+        self.volumes.iter().map(|volume| volume.source.as_str()).filter(|source| !source.is_empty())
+    }
+
+    /// Iterates over the sources that it may write.
+    pub(super) fn written_volumes(&self) -> impl Iterator<Item = &str> {
+        let written = self.volumes.iter().filter(|volume| volume.is_writer);
+        written.map(|volume| volume.source.as_str()).filter(|source| !source.is_empty())
+    }
+}
+
 /// A mount that other services may have too.
 pub(crate) struct Volume {
     pub(crate) mount: Mount,
-    /// The name of the volume, or the host's path.
+    /// The name of the volume, or the host's path. It is empty for a mount that cannot be shared.
     pub(crate) source: String,
     /// Whether the volume may be on this service's disk.
     pub(crate) is_writer: bool,

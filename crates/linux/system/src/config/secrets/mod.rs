@@ -19,6 +19,7 @@
 mod connections;
 mod sources;
 
+use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use std::path::Path;
 use wire::names::suggests_secret;
@@ -86,23 +87,6 @@ fn take_line<'a>(text: &mut &'a str) -> &'a str {
     line
 }
 
-/// Decodes a URL's escapes, such as `%40` for `@`. A `%` that starts no escape stays.
-fn percent_decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let escaped = part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        if let Some(byte) = escaped {
-            bytes.push(byte);
-            bytes.extend(part.bytes().skip(2));
-        } else {
-            bytes.push(b'%');
-            bytes.extend(part.bytes());
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
 /// Returns the texts to mask for each `://user:password@` in a value.
 fn url_passwords(value: &str) -> Vec<String> {
     let mut found = Vec::new();
@@ -121,7 +105,7 @@ fn url_passwords(value: &str) -> Vec<String> {
         } else {
             // A program may print the URL as it is, or send the decoded password.
             found.push(password.to_owned());
-            found.push(percent_decode(password));
+            found.push(percent_decode_str(password).decode_utf8_lossy().into_owned());
         }
     }
     found

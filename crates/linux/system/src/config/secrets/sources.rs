@@ -3,6 +3,7 @@
 //! A program may load an env file by itself, so those count whether or not Compose reads them.
 
 use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of};
+use crate::config::System;
 use crate::config::file::{File, Ready, Script, Workload};
 use crate::shell::{self, PROJECT};
 use serde_json::Value;
@@ -22,9 +23,9 @@ const MAX_ORDINARY_LEN: usize = 11;
 const MIN_TOKEN_LEN: usize = 20;
 
 /// Returns the secrets from `.env` and `env_file`, and those inside the values that a file lists.
-pub(crate) fn unlisted(file: &File) -> Vec<(String, String)> {
-    let mut secrets = file.composed.private.clone();
-    for (listed_name, listed_value) in file.passed.iter().chain(&file.composed.secrets) {
+pub(crate) fn unlisted(system: &System) -> Vec<(String, String)> {
+    let mut secrets = system.composed.private.clone();
+    for (listed_name, listed_value) in system.passed.iter().chain(&system.composed.secrets) {
         // A listed value may be a whole file of settings, or one setting such as a URL.
         let mut variables = assignments(listed_value);
         variables.push((listed_name, listed_value));
@@ -39,14 +40,14 @@ pub(crate) fn unlisted(file: &File) -> Vec<(String, String)> {
 }
 
 /// Returns the secrets that the file does not list, and that [`unlisted`] does not return.
-pub(crate) fn search(file: &File) -> Vec<(String, String)> {
+pub(crate) fn search(system: &System) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    for (name, value) in variables(file) {
+    for (name, value) in variables(system) {
         found.extend(in_variable(&name, &value));
     }
 
     // In a command, `$PASSWORD` or `$(cat file)` only says where the password is.
-    for command in commands(file) {
+    for command in commands(system) {
         let passwords = connections::passwords(&command).into_iter();
         let literals = passwords.filter(|password| !password.starts_with(['$', '`']));
         found.extend(literals.map(|password| ("PASSWORD".to_owned(), password)));
@@ -55,13 +56,13 @@ pub(crate) fn search(file: &File) -> Vec<(String, String)> {
 
     // A word that the test spells out, such as the password `postgres`, protects nothing, and
     // masking it would garble reports.
-    let mut public = file.text.clone();
-    public.extend(compose_files(file).map(|path| text_of(Path::new(path))));
+    let mut public = system.text.clone();
+    public.extend(compose_files(&system.file).map(|path| text_of(Path::new(path))));
     found.retain(|(_, secret)| !is_word(secret) || !public.contains(secret));
 
     // A value keeps its first name, which saved signatures may have.
-    let mut known = BTreeSet::from_iter(unlisted(file).into_iter().map(|(_, secret)| secret));
-    known.extend(file.passed.values().chain(file.composed.secrets.values()).cloned());
+    let mut known = BTreeSet::from_iter(unlisted(system).into_iter().map(|(_, secret)| secret));
+    known.extend(system.passed.values().chain(system.composed.secrets.values()).cloned());
     found.retain(|(_, secret)| secret.len() >= MIN_MASKED_LEN && known.insert(secret.clone()));
     found
 }
@@ -143,21 +144,21 @@ fn compose_files(file: &File) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the names and values of all variables that a program may get.
-fn variables(file: &File) -> Vec<(String, String)> {
-    let mut all = Vec::from_iter(file.passed.clone());
-    all.extend(file.composed.secrets.clone());
+fn variables(system: &System) -> Vec<(String, String)> {
+    let mut all = Vec::from_iter(system.passed.clone());
+    all.extend(system.composed.secrets.clone());
 
-    for path in env_files(file) {
+    for path in env_files(system) {
         // Loaders disagree about `$` and `\`, so a value also counts as it is written.
         let text = text_of(&path);
         all.extend(dotenv(&text));
         all.extend(assignments(&text).into_iter().map(|(name, value)| (name.into(), value.into())));
     }
 
-    for (name, value) in file.variables().flatten() {
-        all.push((name.get_ref().clone(), shell::expand(value, shell::project(), &file.passed)));
+    for (name, value) in system.file.variables().flatten() {
+        all.push((name.get_ref().clone(), shell::expand(value, shell::project(), &system.passed)));
     }
-    for service in file.composed.builds.definitions() {
+    for service in system.composed.builds.definitions() {
         for (name, value) in service["environment"].as_object().into_iter().flatten() {
             all.extend(value.as_str().map(|value| (name.clone(), value.to_owned())));
         }
@@ -169,14 +170,15 @@ fn variables(file: &File) -> Vec<(String, String)> {
 ///
 /// Secrets with one name are numbered in this order, and saved cases may have those numbers. So
 /// further commands belong at the end.
-fn commands(file: &File) -> Vec<String> {
+fn commands(system: &System) -> Vec<String> {
+    let file = &system.file;
     let mut all = Vec::new();
     for group in file.machines.values() {
         let scripts = group.setup.iter().chain(&group.run).chain(&group.upgrade);
         all.extend(scripts.map(|script| script.get_ref().clone()));
         all.extend(group.command.iter().map(|words| words.get_ref().join(" ")));
     }
-    for service in file.composed.builds.definitions() {
+    for service in system.composed.builds.definitions() {
         all.push(join_words(&service["command"]));
     }
 
@@ -196,7 +198,7 @@ fn commands(file: &File) -> Vec<String> {
             all.push(script.clone());
         }
     }
-    for service in file.composed.builds.definitions() {
+    for service in system.composed.builds.definitions() {
         all.extend([&service["entrypoint"], &service["healthcheck"]["test"]].map(join_words));
     }
     all
@@ -210,8 +212,8 @@ fn join_words(command: &Value) -> String {
 
 /// Returns the env files beside the file, and along each relative path that it mentions. For
 /// `$TRIBUNAL_PROJECT/web/app.py`, that includes `web/.env`.
-fn env_files(file: &File) -> BTreeSet<PathBuf> {
-    let text = file.text.replace(['{', '}', '"'], "").replace(&format!("${PROJECT}"), ".");
+fn env_files(system: &System) -> BTreeSet<PathBuf> {
+    let text = system.text.replace(['{', '}', '"'], "").replace(&format!("${PROJECT}"), ".");
     let words = text.split(|c: char| c.is_whitespace() || "'=:;,()[]".contains(c));
     let paths = words.chain(["."]).map(Path::new).filter(|path| path.is_relative());
     let directories = BTreeSet::from_iter(paths.flat_map(Path::ancestors));
@@ -244,8 +246,8 @@ fn each_command_is_searched() {
     ]);
 
     for text in texts {
-        let file: File = toml::from_str(&text).expect("a valid file");
-        assert!(search(&file).contains(&("QUERY_TOKEN".into(), "made-up-42".into())), "{text}");
+        let system = System::new(toml::from_str(&text).expect("a valid file"), &text);
+        assert!(search(&system).contains(&("QUERY_TOKEN".into(), "made-up-42".into())), "{text}");
     }
 }
 

@@ -207,7 +207,7 @@ impl Requester<'_> {
 
         // A shell exits with these if it cannot execute or find a program.
         if matches!(output.status.code(), Some(126 | 127)) {
-            let place = match (machine, &self.run.workload.container) {
+            let place = match (machine, &self.run.system.workload_container) {
                 (Some(name), _) => format!("on {name}"),
                 (None, Some(_)) => "in the workload's `image`".to_owned(),
                 (None, None) => "on the host".to_owned(),

@@ -75,7 +75,7 @@ impl Requester<'_> {
 
     /// Runs the script to its end, and passes on what it sends.
     async fn run_tapped(self, script: &str, recorder: &mut Recorder) -> Result<Recorded, String> {
-        let Run { driver, machines, file, .. } = self.run;
+        let Run { driver, machines, system, .. } = self.run;
         let network = driver.network();
         machines.members.iter().for_each(|member| network.tap(CLIENT, member.id));
 
@@ -94,7 +94,7 @@ impl Requester<'_> {
         };
 
         // The caller has the same limit, with a less helpful message.
-        let limit = file.finish_timeout();
+        let limit = system.file.finish_timeout();
         let command = self.run.command(Some(script));
         tokio::select! {
             biased;

@@ -142,7 +142,7 @@ impl Run<'_> {
             }
         };
 
-        let limit = self.file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
+        let limit = self.system.file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
         let limit = limit * sql.steps.div_ceil(STEPS_PER_TIMEOUT) as u32;
         let is_read = true;
         self.await_end("run", limit + sql.pause, is_read, recorded).await
