@@ -1,5 +1,8 @@
 //! Draws the instructions after which single-stepped threads are preempted.
 //!
+//! A *stretch* is what a thread executes between two system calls, a *stop* is a preemption within
+//! it, and a *window* is the instructions between which a race needs another thread to run.
+//!
 //! Stepping finds what [breakpoints](crate::breakpoints) cannot: a race on plain loads and stores,
 //! or within an interpreter. It is slow, so it makes many stops in a stretch. Two threads that both
 //! stop often pass their windows at about the same time, and shrinking keeps the stop that matters.
@@ -59,6 +62,7 @@ impl Stepped {
         let is_new = self.passed.get(&site).is_none_or(|passed| passed < count);
 
         match rule {
+            // This thread has caught up with the one that is ahead.
             Stops::InStep(_) if self.ahead == Some(site) => {
                 self.ahead = None;
                 true
@@ -68,8 +72,10 @@ impl Stepped {
                 self.detours += 1;
                 false
             }
+            // This thread is ahead now.
             Stops::InStep(_) => {
-                (self.ahead, self.detours) = (Some(site), 0);
+                self.ahead = Some(site);
+                self.detours = 0;
                 true
             }
             Stops::Only(number) => self.atomics == number,
@@ -89,8 +95,9 @@ impl Stepped {
         let Some(site) = visits.current.take() else { return };
         self.ahead.take_if(|ahead| *ahead == site);
 
+        let count = *visits.counts.get(&site).expect("`arrive` counts the site that it sets");
         let passed = self.passed.entry(site).or_default();
-        *passed = visits.counts[&site].max(*passed);
+        *passed = count.max(*passed);
     }
 }
 
@@ -102,7 +109,7 @@ impl Site {
     }
 }
 
-/// Draws the places in a stretch at which a thread may stop.
+/// Draws the places in a stretch at which a thread may stop, in ascending order.
 pub(crate) fn draw_stops(rule: Stops, rng: &mut Rng) -> Vec<Instruction> {
     let (one_in, last) = match rule {
         Stops::InStep(_) | Stops::Only(_) => (1, MAX_ATOMICS),
@@ -114,14 +121,28 @@ pub(crate) fn draw_stops(rule: Stops, rng: &mut Rng) -> Vec<Instruction> {
         }
     };
 
+    // The gaps are uniform from 1 to `2 * mean - 1`.
+    let mean = u64::from(one_in.clamp(1, last));
     let mut stops = Vec::new();
     let mut count = 0;
     loop {
-        count += 1 + rng.below(2 * u64::from(one_in.clamp(1, last)) - 1) as u32;
+        count += 1 + rng.below(2 * mean - 1) as u32;
+        if count > last {
+            break;
+        }
         stops.push(match rule {
-            _ if count > last => return stops,
             Stops::Anywhere(_) => Instruction { steps: count, ..Instruction::default() },
             _ => Instruction { atomic: Some(count), ..Instruction::default() },
         });
     }
+
+    debug_assert!(
+        stops.is_sorted_by(|a, b| a.steps < b.steps || a.atomic < b.atomic),
+        "a thread must reach each stop once, and after the previous one"
+    );
+    debug_assert!(
+        mean > 1 || stops.len() == last as usize,
+        "`InStep` and `Only` count the atomic instructions, so they must see each"
+    );
+    stops
 }

@@ -5,14 +5,22 @@
 //! stopped at the point of the lap where its registers compare lowest. That does not depend on when
 //! it was interrupted, so the run stays deterministic. Any other thread continues, unaffected.
 //!
-//! The thread may be in `malloc`, so a check keeps hashes instead of lists.
+//! This rule is the same for all threads. Its two users differ in when they apply it, and in where
+//! a thread may stop:
+//!
+//! - `os::child` checks a program's thread once it has computed for long. That may stop anywhere,
+//!   because its process has no state of the simulation.
+//! - `host::steps::spins` checks a closure's thread only while another one is stopped between
+//!   instructions, and so may hold a lock. It shares the simulation's process, so it may stop only
+//!   in the test's own code. Its check runs in a signal handler, and the thread may be in `malloc`.
+//!   That is why a check keeps hashes instead of lists.
 
 use super::memory::RealMemory;
 use super::x86::{self, Registers};
 use iced_x86::Register;
 use node::mix;
 
-/// The length of the longest lap that is recognized, in instructions.
+/// The length of the longest *lap*, or round of a loop, that is recognized, in instructions.
 pub(crate) const LONGEST_LAP: u32 = 2000;
 
 /// The first lap only shows that the registers repeat. The next two are compared.
@@ -81,10 +89,13 @@ impl Check {
             self.steps = 0;
         }
         self.start.get_or_insert(registers);
+
         self.steps += 1;
+        if self.steps > self.longest_lap {
+            return Some(Finding::Computes);
+        }
 
         match self.finished_laps {
-            _ if self.steps > self.longest_lap => return Some(Finding::Computes),
             0 => {}
             1..LAPS => {
                 self.hash = registers.into_iter().fold(self.hash, mix);
@@ -93,7 +104,9 @@ impl Check {
                     self.lowest = Some(registers);
                 }
             }
+            // The laps are equal, so the thread only has to reach its place to stop.
             LAPS => return (self.lowest == Some(registers)).then_some(Finding::Spins),
+            // A whole lap has had no such place.
             _ => return Some(Finding::Computes),
         }
         None
@@ -105,7 +118,8 @@ fn hash_operands(thread: &dyn Stepped) -> u64 {
     const WORD: usize = 8;
     const LONGEST_VECTOR: usize = 64;
 
-    let (memory, registers) = (thread.memory(), thread.registers());
+    let memory = thread.memory();
+    let registers = thread.registers();
     let instruction = x86::next_instruction(memory, &registers);
     let has_vector = (0..instruction.op_count())
         .any(|operand| instruction.op_register(operand) >= Register::XMM0);
@@ -120,4 +134,83 @@ fn hash_operands(thread: &dyn Stepped) -> u64 {
 /// Adds whole words to a hash.
 pub(crate) fn hash_bytes(hash: u64, bytes: &[u8]) -> u64 {
     bytes.as_chunks().0.iter().fold(hash, |hash, word| mix(hash, u64::from_le_bytes(*word)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::os::memory::CheckedMemory;
+    use crate::os::x86::{RBP, RCX, RIP};
+    use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+    /// `cmp dword [rcx], 0`, and a `je` back to it.
+    static LOOP: [u8; 5] = [0x83, 0x39, 0x00, 0x74, 0xfb];
+    const COMPARE: u64 = 0;
+    const JUMP: u64 = 3;
+
+    struct Thread {
+        registers: Registers,
+        may_stop: bool,
+    }
+
+    impl Stepped for Thread {
+        fn registers(&self) -> Registers {
+            self.registers
+        }
+
+        fn memory(&self) -> &dyn RealMemory {
+            &CheckedMemory
+        }
+
+        fn thread_pointer(&self) -> u64 {
+            0
+        }
+
+        fn vectors(&self) -> u64 {
+            0
+        }
+
+        fn may_stop(&self) -> bool {
+            self.may_stop
+        }
+    }
+
+    /// Checks a thread that is interrupted at an offset of `LOOP`, and does `each_step` besides.
+    /// Returns the offset at which it is stopped, if it spins.
+    fn stop_of(
+        mut offset: u64,
+        may_stop: bool,
+        each_step: fn(&mut Registers, &AtomicU64),
+    ) -> Option<u64> {
+        let word = AtomicU64::new(0);
+        let mut thread = Thread { registers: Registers::default(), may_stop };
+        thread.registers[RCX] = word.as_ptr().expose_provenance() as u64;
+
+        let mut check = Check::new(LONGEST_LAP);
+        loop {
+            thread.registers[RIP] = LOOP.as_ptr().expose_provenance() as u64 + offset;
+            if let Some(finding) = check.observe(&thread) {
+                return (finding == Finding::Spins).then_some(offset);
+            }
+            each_step(&mut thread.registers, &word);
+            offset = if offset == COMPARE { JUMP } else { COMPARE };
+        }
+    }
+
+    #[test]
+    fn a_spin_stops_at_one_place_wherever_it_is_interrupted() {
+        assert_eq!(stop_of(COMPARE, true, |_, _| {}), Some(COMPARE));
+        assert_eq!(stop_of(JUMP, true, |_, _| {}), Some(COMPARE));
+    }
+
+    #[test]
+    fn a_loop_that_counts_is_no_spin() {
+        assert_eq!(stop_of(COMPARE, true, |registers, _| registers[RBP] += 1), None);
+        assert_eq!(stop_of(COMPARE, true, |_, word| _ = word.fetch_add(1, Relaxed)), None);
+    }
+
+    #[test]
+    fn a_check_ends_if_the_thread_may_stop_nowhere() {
+        assert_eq!(stop_of(COMPARE, false, |_, _| {}), None);
+    }
 }

@@ -14,18 +14,21 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// and a step costs as much as a system call. Each further interrupt looks four times as far.
 const FIRST_LAP: u32 = 64;
 /// The CPU time after which a thread is first interrupted, in nanoseconds.
-const PATIENCE: u64 = 30_000_000;
+const FIRST_INTERRUPT: u64 = 30_000_000;
 
+// Indices into a thread's `Context`, which has the layout of Linux's `sigcontext`.
 const R11: usize = 3;
 /// The error code and the number of the thread's last processor exception.
 const EXCEPTION: std::ops::Range<usize> = 19..21;
+/// The address at which the vector registers are saved.
 const VECTORS: usize = 23;
+
 const TRAP_FLAG: u64 = 1 << 8;
 const RESUME_FLAG: u64 = 1 << 16;
 
 /// Returns the addresses of the instructions of all spins so far. Programs tend to spin in the same
 /// loop again, as Go's sweeper does whenever another thread is preempted while it sweeps. A thread
-/// that is interrupted at such an address is single-stepped without further patience. That changes
+/// that is interrupted at such an address is single-stepped at once. That changes
 /// only how soon a spin is found, so an address from another program does no harm.
 fn known_spins() -> MutexGuard<'static, BTreeSet<u64>> {
     static ADDRESSES: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
@@ -43,18 +46,20 @@ pub(super) struct Watch {
 
 impl Watch {
     pub(super) fn check(&mut self, thread: &Thread) {
-        let (process, mut time) = (thread.process.id(), [0_u64; 2]);
+        let process = thread.process.id();
+        let mut time = [0_u64; 2];
         // This is what `clock_getcpuclockid` returns.
         let clock = (!process << 3 | 2) as usize;
         // SAFETY: the call writes one `timespec`, which `time` has room for.
         unsafe {
             raw::syscall(libc::SYS_clock_gettime, [clock, time.as_mut_ptr() as usize, 0, 0, 0, 0])
         };
-        let now = time[0] * 1_000_000_000 + time[1];
+        let [seconds, nanos] = time;
+        let now = seconds * 1_000_000_000 + nanos;
 
         let looks_early = self.start.is_none() && !known_spins().is_empty();
         let running_time = now.saturating_sub(*self.start.get_or_insert(now));
-        let has_doubled = running_time >> self.interrupts >= PATIENCE;
+        let has_doubled = running_time >> self.interrupts >= FIRST_INTERRUPT;
         self.interrupts += u32::from(has_doubled);
         if has_doubled || looks_early {
             let arguments = [process as usize, thread.id(), INTERRUPT, 0, 0, 0];
@@ -93,6 +98,7 @@ impl spins::Stepped for Suspect<'_> {
     }
 
     fn vectors(&self) -> u64 {
+        // The parts of an XSAVE area that hold registers, and where Linux puts the area's length.
         const LEGACY: std::ops::Range<usize> = 32..416;
         const XSAVE_LEN_OFFSET: u64 = 480;
         const EXTENDED: usize = 576;
@@ -119,7 +125,7 @@ impl Thread {
                 _ if is_known => LONGEST_LAP,
                 // The interrupt is an early one, or was meant for the previous run.
                 0 => continue,
-                count => LONGEST_LAP.min(FIRST_LAP << (2 * count.min(4) - 2)),
+                count => LONGEST_LAP.min(FIRST_LAP.saturating_mul(4_u32.saturating_pow(count - 1))),
             };
             match self.check(context, Check::new(longest_lap), watch)? {
                 Some(Finding::Computes) => {}
@@ -163,6 +169,7 @@ impl Thread {
         }
     }
 
+    /// Resumes the thread until its next signal, which with `step` comes after one instruction.
     pub(super) fn go_on(
         &self,
         context: &mut Context,
@@ -172,12 +179,14 @@ impl Thread {
         context[FLAGS] |= if step { TRAP_FLAG } else { 0 };
         self.set_context(context);
         let signal = self.watched_order(RESUME, &[], &mut || watch.check(self))? as i32;
+
         *context = self.context();
         context[FLAGS] &= !(TRAP_FLAG | RESUME_FLAG);
         if [libc::SIGSYS, libc::SIGTRAP, INTERRUPT as i32].contains(&signal) {
             // These would tell a signal handler whether the thread has ever been single-stepped.
             context[EXCEPTION].fill(0);
         }
+
         Ok(match signal {
             _ if signal == INTERRUPT as i32 => Stopped::Interrupted,
             libc::SIGTRAP if step && self.word(1) as i32 == libc::TRAP_TRACE => Stopped::Stepped,
