@@ -337,7 +337,8 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
 fn list_missing_calls(calls: &[(String, String)]) -> Option<Halt> {
     let names: Vec<&str> = calls.iter().map(|(what, _)| &**what).collect();
     let hint = "\n  hint     if the program has a fallback, name the call and its error in \
-        `unsimulated`";
+        `unsimulated`, in `#[tribunal::test]` or a tribunal.toml. `test -- COMMAND` has no such \
+        flag: make the command the `run` of that file's [workload]";
     let stacks = calls.iter().flat_map(|(_, call)| ["\n  ", call]).chain([hint]).collect();
     (!calls.is_empty())
         .then(|| Halt { summary: format!("not simulated: {}", names.join("; ")), stacks })
