@@ -44,6 +44,51 @@ const STANDARD_FIELDS: usize = Role::Index as usize + 1;
 /// The maximum number of notes about fields, so that many names cannot flood the output.
 const MAX_NOTES: usize = 32;
 
+// The words of which aliases consist, separated by spaces.
+const PROCESSES: &str = "process proc client thread worker session actor goroutine p t";
+const PROCESS_SUFFIXES: &str = "id name no num number";
+const UNITS: &str = "s sec secs seconds ms millis milliseconds us µs micros microseconds ns nano \
+                     nanos nanoseconds utc";
+const TIMES: &str = "time timestamp ts t at datetime clock wall walltime wallclock eventtime \
+                     unixtime unix epoch nanotime when instant";
+const STARTS: &str = "start started begin began invoke invoked invocation call called";
+const ENDS: &str = "end ended finish finished stop complete completed completion return returned";
+
+fn is_in(words: &str, name: &str) -> bool {
+    words.split(' ').any(|word| word == name)
+}
+
+/// Returns whether a name is one of the stems, alone or followed by one of the suffixes.
+fn is_compound(name: &str, stems: &str, suffixes: &str) -> bool {
+    let mut rests = stems.split(' ').filter_map(|stem| name.strip_prefix(stem));
+    rests.any(|rest| rest.is_empty() || is_in(suffixes, rest))
+}
+
+/// Returns whether `test` accepts a name, as it is or without a unit at its end.
+fn with_any_unit(name: &str, test: &dyn Fn(&str) -> bool) -> bool {
+    test(name) || UNITS.split(' ').filter_map(|unit| name.strip_suffix(unit)).any(test)
+}
+
+/// Returns whether a name stands for the time of one of these events, as `start_time_ms` does.
+fn is_time_of(name: &str, events: &str) -> bool {
+    with_any_unit(name, &|name| is_compound(name, events, "time timestamp ts at"))
+}
+
+/// Returns whether a name stands for a time, without saying of which event.
+///
+/// Such a field is never used as a time. It only causes a line without a known time to be refused,
+/// because the order of the lines may then not be that of the events.
+fn is_other_time(name: &str) -> bool {
+    // Databases name a timestamp by a past participle and `at`, as in `created_at` or `loggedAt`.
+    // The ending `at` alone would also match `format` and `seat`.
+    let is_participle_at = name.strip_suffix("at").is_some_and(|verb| verb.ends_with("ed"));
+
+    is_participle_at
+        || is_in(UNITS, name)
+        || (name.contains("time") && !name.contains("timeout"))
+        || with_any_unit(name, &|name| is_in("elapsed trel moment tick ticks", name))
+}
+
 impl Role {
     /// Returns the role of one of Jepsen's own field names, such as `type` or `f`.
     fn standard(name: &str) -> Option<Self> {
@@ -73,26 +118,8 @@ impl Role {
         }
     }
 
+    /// Returns the role of a name that is in lower case, and has no punctuation.
     fn alias(name: &str) -> Self {
-        const PROCESSES: &str = "process proc client thread worker session actor goroutine p t";
-        const UNITS: &str = "s sec secs seconds ms millis milliseconds us µs micros microseconds \
-                             ns nano nanos nanoseconds utc";
-        const TIMES: &str = "time timestamp ts t at datetime clock wall walltime wallclock \
-                             eventtime unixtime unix epoch nanotime when instant";
-        const STARTS: &str = "start started begin began invoke invoked invocation call called";
-        const ENDS: &str = "end ended finish finished stop complete completed completion return \
-                            returned";
-        let is_in = |list: &str, name: &str| list.split(' ').any(|word| word == name);
-        // Whether `name` is one of the stems followed by one of the suffixes.
-        let has = |stems: &str, suffixes: &str, name: &str| {
-            let mut rests = stems.split(' ').filter_map(|stem| name.strip_prefix(stem));
-            rests.any(|rest| is_in(suffixes, rest))
-        };
-        // Whether `test` accepts the name with or without a unit.
-        let timed = |test: &dyn Fn(&str) -> bool| {
-            test(name) || UNITS.split(' ').filter_map(|unit| name.strip_suffix(unit)).any(test)
-        };
-        let bound = |stems| timed(&|name| has(stems, " time timestamp ts at", name));
         match name {
             "kind" | "event" | "eventtype" | "status" | "phase" | "outcome" => Self::Type,
             "op" | "opname" | "optype" | "operation" | "function" | "func" | "fn" | "method"
@@ -110,16 +137,12 @@ impl Role {
             "ok" | "success" | "succeeded" | "applied" | "swapped" => Self::Success,
             "" | "exception" | "label" | "opindex" | "unnamed0" => Self::Metadata,
             "node" => Self::Node,
-            _ if timed(&|name| is_in("latency duration", name)) => Self::Metadata,
-            _ if timed(&|name| is_in(TIMES, name)) => Self::Time,
-            _ if has(PROCESSES, " id name no num number", name) => Self::Process,
-            _ if bound(STARTS) => Self::Start,
-            _ if bound(ENDS) => Self::End,
-            _ if is_in(UNITS, name) || name.contains("time") && !name.contains("timeout") => {
-                Self::OtherTime
-            }
-            _ if timed(&|name| is_in("elapsed trel moment tick ticks", name)) => Self::OtherTime,
-            _ if name.ends_with("edat") => Self::OtherTime,
+            _ if with_any_unit(name, &|name| is_in("latency duration", name)) => Self::Metadata,
+            _ if with_any_unit(name, &|name| is_in(TIMES, name)) => Self::Time,
+            _ if is_compound(name, PROCESSES, PROCESS_SUFFIXES) => Self::Process,
+            _ if is_time_of(name, STARTS) => Self::Start,
+            _ if is_time_of(name, ENDS) => Self::End,
+            _ if is_other_time(name) => Self::OtherTime,
             _ => Self::Unknown,
         }
     }
