@@ -96,18 +96,10 @@ impl FromStr for Fault {
         let found = Self::ALL.into_iter().find(|fault| fault.name() == name);
         found.ok_or_else(|| {
             let all = Self::ALL.map(Self::name).join(", ");
-            let nearest = proposal(Self::ALL.map(Self::name), name);
+            let nearest = html_report::hints::suggestion(Self::ALL.map(Self::name), name);
             format!("no fault of that name{nearest}; expected some of {all}, or none")
         })
     }
-}
-
-/// Suggests the most similar name, for an error message. The result is empty if none is similar.
-pub(crate) fn proposal(names: impl IntoIterator<Item = &'static str>, name: &str) -> String {
-    let likeness = |other: &&str| strsim::jaro_winkler(other, name);
-    let nearest = names.into_iter().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-    let nearest = nearest.filter(|nearest| likeness(nearest) > 0.7);
-    nearest.map(|nearest| format!(": the nearest is {nearest:?}")).unwrap_or_default()
 }
 
 fn faults(text: &str) -> Result<Faults, String> {

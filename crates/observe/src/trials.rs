@@ -273,7 +273,7 @@ pub const TRIALS: &[Trial] = &[
 /// If there is no such trial, returns a message that suggests a similar name.
 pub fn trial(name: &str) -> Result<&'static Trial, String> {
     TRIALS.iter().find(|trial| trial.name == name).ok_or_else(|| {
-        let nearest = crate::arguments::proposal(TRIALS.iter().map(|trial| trial.name), name);
+        let nearest = html_report::hints::suggestion(TRIALS.iter().map(|trial| trial.name), name);
         format!("no trial of that name{nearest}; `tribunal observe` shows all")
     })
 }

@@ -98,29 +98,29 @@ impl Against {
 
 fn format(name: &str) -> Result<Format, String> {
     let found = Format::ALL.into_iter().find(|format| format.name() == name);
-    found.ok_or_else(|| nearest("format", name, Format::ALL.map(Format::name)))
+    found.ok_or_else(|| unknown_name("format", name, Format::ALL.map(Format::name)))
 }
 
 fn model(name: &str) -> Result<&'static Judge, String> {
     recorded::model(name)
-        .ok_or_else(|| nearest("model", name, MODELS.iter().map(|model| model.name)))
+        .ok_or_else(|| unknown_name("model", name, MODELS.iter().map(|model| model.name)))
 }
 
 fn checker(name: &str) -> Result<&'static Judge, String> {
     recorded::checker(name)
-        .ok_or_else(|| nearest("checker", name, CHECKERS.iter().map(|checker| checker.name)))
+        .ok_or_else(|| unknown_name("checker", name, CHECKERS.iter().map(|checker| checker.name)))
 }
 
 fn txn(name: &str) -> Result<&'static Judge, String> {
     recorded::txn(name)
-        .ok_or_else(|| nearest("kind of transaction", name, TXNS.iter().map(|txn| txn.name)))
+        .ok_or_else(|| unknown_name("kind of transaction", name, TXNS.iter().map(|txn| txn.name)))
 }
 
 pub(crate) fn level(name: &str) -> Result<Criterion, String> {
     // IsoVista's name for this level.
     let name = if name == "snapshot" { "snapshot-isolation" } else { name };
     let names: Vec<String> = Criterion::all().map(|criterion| criterion.to_string()).collect();
-    lookup(name).ok_or_else(|| nearest("level", name, names.iter().map(String::as_str)))
+    lookup(name).ok_or_else(|| unknown_name("level", name, names.iter().map(String::as_str)))
 }
 
 /// Parses `--initial` as an EDN value.
@@ -139,11 +139,8 @@ fn account(text: &str) -> Result<Scalar, Infallible> {
 }
 
 /// Returns the error message for an unknown name, with the closest match.
-fn nearest<'a>(what: &str, name: &str, all: impl IntoIterator<Item = &'a str>) -> String {
+fn unknown_name<'a>(what: &str, name: &str, all: impl IntoIterator<Item = &'a str>) -> String {
     let all: Vec<&str> = all.into_iter().collect();
-    let likeness = |other: &&&str| strsim::jaro_winkler(other, name);
-    let nearest = all.iter().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-    let nearest = nearest.filter(|nearest| likeness(nearest) > 0.7);
-    let nearest = nearest.map(|nearest| format!(": the nearest is {nearest:?}"));
-    format!("no {what} of that name{}; choose from {}", nearest.unwrap_or_default(), all.join(", "))
+    let nearest = html_report::hints::suggestion(&all, name);
+    format!("no {what} of that name{nearest}; choose from {}", all.join(", "))
 }

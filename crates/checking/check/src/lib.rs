@@ -15,14 +15,13 @@ mod store;
 pub use embedded::{Check, Judgement, UsedLine};
 pub use flags::{Against, Arguments};
 #[doc(hidden)]
-pub use html_report::printable;
+pub use html_report::{hints::quote as quoted, printable};
 
 use crate::memory::Limit;
 use crate::plan::Checked;
 use crate::recorded::Finding;
 use checkers::Verdict;
 use clap::Parser;
-use std::borrow::Cow;
 use std::ffi::OsString;
 
 /// Exit code: the history satisfies the property.
@@ -176,14 +175,5 @@ fn code(verdict: &Verdict) -> u8 {
         Verdict::Holds => HOLDS,
         Verdict::Unknown(_) => UNKNOWN,
         Verdict::Violated(_) => VIOLATED,
-    }
-}
-
-/// Quotes a word for a command that the user may paste into a shell.
-pub fn quoted(word: &str) -> String {
-    match shell_words::quote(word) {
-        // POSIX leaves these characters alone, but bash and zsh expand them.
-        Cow::Borrowed(word) if word.contains(['{', '!']) => format!("'{word}'"),
-        quoted => quoted.into_owned(),
     }
 }

@@ -5,7 +5,11 @@ use crate::plan::Checked;
 use crate::recorded::{Evidence, Finding, Shown};
 use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Anomaly, Explanation, OperationText, Verdict};
+use history::clip::clip;
 use serde_json::{Value, json};
+
+/// How much of a long value is shown, such as a read of a large set. The JSON output has all of it.
+const MAX_VALUE: usize = 200;
 
 /// The version of the JSON output.
 const JSON_VERSION: u32 = 1;
@@ -75,21 +79,12 @@ pub(super) fn unchecked(file: &str, reason: &str, as_json: bool) -> String {
 fn told(told: &OperationText, evidence: &Evidence, labels: &Labels) -> String {
     let OperationText { op, ret, actor, invoked, completed, .. } = told;
     let answer = match (ret, completed) {
-        (Some(ret), Some(_)) => format!("-> {}", shortened(ret)),
+        (Some(ret), Some(_)) => format!("-> {}", clip(ret, MAX_VALUE)),
         _ => "-> unknown".to_owned(),
     };
     let lines = lines(evidence.line(*invoked), completed.map(|event| evidence.line(event)));
     let client = labels.name(*actor, evidence.line(*invoked));
-    format!("{lines:<16} {client}  {} {answer}", shortened(op))
-}
-
-/// Truncates a long value, such as a read of a large set. The JSON output has all of it.
-fn shortened(value: &str) -> String {
-    const SHOWN: usize = 200;
-    match value.char_indices().nth(SHOWN) {
-        Some((end, _)) => format!("{}…", &value[..end]),
-        None => value.to_owned(),
-    }
+    format!("{lines:<16} {client}  {} {answer}", clip(op, MAX_VALUE))
 }
 
 fn lines(begin: u32, end: Option<u32>) -> String {

@@ -3,6 +3,8 @@
 //! The terms are Jepsen's. An operation is *invoked*, and completes with *ok* (it took effect),
 //! *fail* (it never does) or *info* (unknown: it may take effect at any later time, or never).
 
+#[doc(hidden)]
+pub mod clip;
 #[cfg(feature = "recorded")]
 mod formats;
 mod intent;

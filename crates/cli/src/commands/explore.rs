@@ -12,7 +12,6 @@ use crate::report::{json, junit, summary::Summary};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros, systems};
 use crate::terminal::print::{note, print_line};
-use crate::terminal::suggest::suggestion;
 use crate::terminal::width::wrap;
 use crate::terminal::{paste, progress};
 use arguments::RecordedArguments;
@@ -24,6 +23,7 @@ use explorer::{
     AnyScenario, Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding,
     Focus, Report, SeedToken, Share, Strategy, Verdict, repro, signature, story,
 };
+use html_report::hints::suggestion;
 use node::MutationKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -10,8 +10,8 @@ use clap::Args;
 use explorer::engine::REAL;
 use explorer::{AnyScenario, Expected};
 use node::MutationKind;
-use world::parts::{KIND_TABLE, KindRow, Usage};
-use world::{FaultKind, Faults};
+use world::Faults;
+use world::parts::{KIND_TABLE, KindRow, Usage, fault_word, fault_words};
 
 /// The most planted bugs that are listed without a scenario's name. More are only counted.
 const MAX_LISTED_BUGS: usize = 10;
@@ -132,16 +132,18 @@ fn print_fault_kinds() -> Result<(), Failure> {
             _ if kind.only(Faults::ALL).is_empty() => "; only for services and systems",
             _ => "",
         };
-        print_line(entry(&format!("  {:<40}", names[0]), &format!("{description}{scope}")))?;
+        print_line(entry(
+            &format!("  {:<40}", fault_word(names[0])),
+            &format!("{description}{scope}"),
+        ))?;
     }
     Ok(())
 }
 
 /// Describes the fault kinds that an engine supports.
 fn describe_faults(kinds: Faults) -> String {
-    let missing: Vec<&str> = Faults::ALL.without(kinds).iter().map(FaultKind::name).collect();
-    match missing.is_empty() {
-        true => "every kind of fault".to_owned(),
-        false => format!("every kind of fault except {}", missing.join(", ")),
+    match Faults::ALL.without(kinds) {
+        Faults::NONE => "every kind of fault".to_owned(),
+        missing => format!("every kind of fault except {}", fault_words(missing, ", ")),
     }
 }

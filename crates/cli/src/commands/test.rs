@@ -6,7 +6,7 @@ mod rerun;
 pub(super) mod shards;
 
 use super::explore::Output;
-use super::values::{duration, fault_list, short_fault_list, system_faults};
+use super::values::{duration, short_fault_list, system_faults};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
 use crate::report::shards::{ShardResult as _, Shards};
@@ -237,7 +237,7 @@ impl Arguments {
         let mut words = vec![file.display().to_string()];
         words.extend(self.seeds.map(|seeds| format!("--seeds={seeds}")));
         words.extend(self.campaign.map(|campaign| format!("--campaign={campaign}")));
-        words.extend(self.faults.map(|kinds| format!("--faults={}", fault_list(kinds))));
+        words.extend(self.faults.map(|kinds| format!("--faults={}", kinds.list(","))));
         words.extend(self.keep_going.then(|| "--keep-going".to_owned()));
         words.extend(self.first.then(|| "--first".to_owned()));
         words.extend(self.no_build.then(|| "--no-build".to_owned()));

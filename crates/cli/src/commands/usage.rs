@@ -1,9 +1,9 @@
 //! Rewords the argument parser's errors where they expose its internals.
 
 use crate::terminal::print::note;
-use crate::terminal::suggest::nearest;
 use clap::Command;
 use clap::error::{ContextKind, Error, ErrorKind};
+use html_report::hints::nearest;
 use std::error::Error as _;
 use std::num::{IntErrorKind, ParseIntError};
 
@@ -28,14 +28,17 @@ fn context(error: &Error, kind: ContextKind) -> String {
 
 /// Describes an unknown subcommand. Most often the user has typed a scenario's name.
 fn unknown_command(error: &Error, commands: &Command) -> Option<String> {
+    /// The similarity above which a word counts as a misspelled command instead.
+    const MISSPELLED: f64 = 0.85;
+
     if error.kind() != ErrorKind::InvalidSubcommand {
         return None;
     }
     let word = context(error, ContextKind::InvalidSubcommand);
-    let near = nearest(commands.get_subcommands().map(Command::get_name), &word);
-    Some(match strsim::jaro_winkler(near, &word) > 0.85 {
-        true => format!("no command '{word}': the nearest is '{near}'"),
-        false => format!("no command '{word}': to search a scenario, type 'explore {word}'"),
+    let names = commands.get_subcommands().map(Command::get_name);
+    Some(match nearest(names, &word, MISSPELLED) {
+        Some(near) => format!("no command '{word}': the nearest is '{near}'"),
+        None => format!("no command '{word}': to search a scenario, type 'explore {word}'"),
     })
 }
 

@@ -1,9 +1,9 @@
 //! Parsers for argument values that several commands take.
 
-use crate::terminal::suggest::suggestion;
 use explorer::Strategy;
+use html_report::hints::suggestion;
 use world::Faults;
-use world::parts::{SERVICE_DEFAULT, SYSTEM_DEFAULT, parse_kinds};
+use world::parts::{SERVICE_DEFAULT, SYSTEM_DEFAULT, fault_word, fault_words, parse_kinds};
 
 pub(crate) use test_runner::overrides::parse_duration as duration;
 
@@ -27,15 +27,16 @@ fn kinds(text: &str, default: Faults) -> Result<Faults, String> {
     let kinds = if is_blank { Err("") } else { parse_kinds(text, default) };
     kinds.map_err(|name| {
         let all = Faults::ALL.and(Faults::SERVICE);
-        let names = || all.all().map(|kind| kind.name()).chain(["default", "none"]);
-        let (nearest, all) = (suggestion(names(), name), names().collect::<Vec<_>>().join(", "));
+        let names = || all.all().map(|kind| fault_word(kind.name())).chain(["default", "none"]);
+        let nearest = suggestion(names(), name);
+        let all = Vec::from_iter(names()).join(", ");
         format!("no kind of fault {name:?}{nearest}; expected one of {all}")
     })
 }
 
-/// Formats kinds of faults as `--faults` takes them.
+/// Formats kinds of faults as `--faults` takes them, for a command that the user sees.
 pub(crate) fn fault_list(kinds: Faults) -> String {
-    kinds.list(",")
+    fault_words(kinds, ",")
 }
 
 /// Like [`fault_list`], with `default` for a system's default kinds.

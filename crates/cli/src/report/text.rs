@@ -2,10 +2,11 @@
 
 use crate::resolve::repros;
 use crate::terminal::paste;
-use crate::terminal::width::{truncate, width};
+use crate::terminal::width::width;
 use explorer::story::{size, system_title, title};
 use explorer::verbosity::is_verbose;
 use explorer::{Counterexample, Finding, Report, Swept, repro};
+use history::clip::fit;
 use node::MutationKind;
 use std::path::Path;
 use world::Faults;
@@ -79,7 +80,7 @@ impl Table {
         let Self { name: width, verdict: rest, .. } = *self;
         // Truncate only on a terminal that is too narrow for all columns.
         let truncate =
-            |text: &str, width| if self.speed { text.to_owned() } else { truncate(text, width) };
+            |text: &str, width| if self.speed { text.to_owned() } else { fit(text, width) };
         let mut line = format!("{:<width$} {cases:>9}  ", truncate(name, width));
         if self.faults {
             line.push_str(&format!("{faults:<14}  "));

@@ -4,13 +4,13 @@ use crate::exit::{self, Failure};
 use crate::resolve::rebuild::{self, Part};
 use crate::resolve::repros;
 use crate::terminal::progress;
-use crate::terminal::suggest::suggestion;
 use engine_madsim::{Madsim, Profile};
 use explorer::engine::{REAL, REAL_KINDS};
 #[cfg(all(feature = "real", not(madsim)))]
 use explorer::real::Real;
 use explorer::repro::Header;
 use explorer::{AnyScenario, Engine, Outcome, Record};
+use html_report::hints::suggestion;
 use process_pool::build::{OwnProgram, Source};
 use std::sync::{Arc, Mutex, PoisonError};
 use world::{Faults, Mutant};

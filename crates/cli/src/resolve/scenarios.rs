@@ -2,8 +2,8 @@
 
 use crate::exit::Failure;
 use crate::terminal::paste;
-use crate::terminal::suggest::suggestion;
 use explorer::AnyScenario;
+use html_report::hints::suggestion;
 
 /// The scenarios that commands can name.
 pub type Registry = Vec<Box<dyn AnyScenario>>;

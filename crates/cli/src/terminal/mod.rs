@@ -3,5 +3,4 @@
 pub(crate) mod paste;
 pub(crate) mod print;
 pub(crate) mod progress;
-pub(crate) mod suggest;
 pub(crate) mod width;

@@ -4,14 +4,7 @@ use explorer::invocation::feature_flags;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// Quotes a word for a POSIX shell.
-pub(crate) fn quote(word: &str) -> String {
-    match shell_words::quote(word) {
-        // POSIX leaves these characters alone, but bash and zsh expand them.
-        std::borrow::Cow::Borrowed(word) if word.contains(['{', '!']) => format!("'{word}'"),
-        quoted => quoted.into_owned(),
-    }
-}
+pub(crate) use html_report::hints::quote;
 
 /// Formats a command of this program.
 pub(crate) fn line(words: &[&str]) -> String {

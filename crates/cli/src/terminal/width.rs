@@ -18,6 +18,8 @@ pub(crate) fn entry(head: &str, text: &str) -> String {
 
 /// Wraps long lines at spaces, and indents the continuations.
 pub(crate) fn wrap(text: &str) -> String {
+    const INDENT: &str = "     ";
+
     let width = width();
     let mut wrapped = String::new();
     for line in text.split_inclusive('\n') {
@@ -25,8 +27,9 @@ pub(crate) fn wrap(text: &str) -> String {
         for (index, word) in line.split(' ').enumerate() {
             let length = word.trim_end().chars().count();
             if index > 0 && used + 1 + length > width {
-                wrapped.push_str("\n     ");
-                used = 5;
+                wrapped.push('\n');
+                wrapped.push_str(INDENT);
+                used = INDENT.len();
             }
             if index > 0 {
                 wrapped.push(' ');
@@ -37,12 +40,4 @@ pub(crate) fn wrap(text: &str) -> String {
         }
     }
     wrapped
-}
-
-/// Truncates `text` to `width` characters, ending it with an ellipsis if it was longer.
-pub(crate) fn truncate(text: &str, width: usize) -> String {
-    match text.char_indices().nth(width) {
-        None => text.to_owned(),
-        Some(_) => text.chars().take(width.saturating_sub(1)).chain(['…']).collect(),
-    }
 }

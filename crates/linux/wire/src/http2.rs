@@ -7,6 +7,7 @@
 
 use super::http::{SHOWN_HEADERS, intent_of};
 use super::{Exchange, HTTP2_PREFACE, Language, Reader, Stream, opaque, text};
+use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -270,7 +271,7 @@ impl Half {
         let body = self.describe_body(path);
         if let Ok(code) = self.header("grpc-status").parse() {
             let status = name_of(code, &GRPC_STATUSES);
-            let message = percent_decoded(self.header("grpc-message"));
+            let message = percent_decode_str(self.header("grpc-message")).decode_utf8_lossy();
             return match code {
                 0 => Ok(format!("{status} {body}")),
                 _ => Err(format!("{status} {message} {body}")),
@@ -280,19 +281,6 @@ impl Half {
         let text = format!("{} {body}", self.header(":status"));
         if text.starts_with(['4', '5']) { Err(text) } else { Ok(text) }
     }
-}
-
-/// Undoes the escapes of `grpc-message`, such as `%20`.
-fn percent_decoded(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        match part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => bytes.extend([byte].into_iter().chain(part.bytes().skip(2))),
-            None => bytes.extend("%".bytes().chain(part.bytes())),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Appends an exchange for each stream that the client has opened.

@@ -7,6 +7,8 @@ use super::names::is_credential;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+pub(super) use history::clip::clip;
+
 /// The widths of a request, a reply and one value in a story.
 pub(super) const MAX_REQUEST: usize = 200;
 pub(super) const MAX_REPLY: usize = 90;
@@ -32,14 +34,6 @@ pub(super) fn quote(text: &str) -> String {
 pub(super) fn one_line(text: &str) -> String {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control());
     Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ")
-}
-
-/// Cuts a text after `width` characters, and marks the cut with `…`.
-pub(super) fn clip(text: &str, width: usize) -> String {
-    match text.char_indices().nth(width) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
 }
 
 /// Returns the length of the quoted string at the start of `text`, including its quotes. A doubled

@@ -4,6 +4,8 @@
 //! input is JSON in the format of `web/data.ts`. [`printable`] does for terminals what the page
 //! does for browsers: users' text stays text.
 
+#[doc(hidden)]
+pub mod hints;
 mod pack;
 mod terminal;
 

@@ -1,6 +1,6 @@
 //! The arguments of `tribunal explore`.
 
-use crate::commands::values::{duration, fault_list, faults, strategy};
+use crate::commands::values::{duration, faults, strategy};
 use crate::report::shards::{ScenarioResult, Shards};
 use crate::resolve::{engines, repros};
 use clap::{Args, Parser};
@@ -165,7 +165,7 @@ impl Arguments {
         push("--seeds", self.seeds.map(|seeds| seeds.to_string()));
         push("--campaign", self.campaign.map(|campaign| campaign.to_string()));
         push("--strategy", self.strategy.map(|strategy| strategy.name().to_owned()));
-        push("--faults", self.faults.map(fault_list));
+        push("--faults", self.faults.map(|kinds| kinds.list(",")));
         push("--max-faults", self.max_faults.map(|most| most.to_string()));
         push("--max-calls", self.max_calls.map(|most| most.to_string()));
         push("--mutant", self.mutant.as_ref().map(ToString::to_string));
