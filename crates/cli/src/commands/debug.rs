@@ -40,34 +40,23 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let (saved, header) = cases::read(&arguments.repro)?;
-    let (path, name) = (saved.path, &header.case.scenario);
+    let path = saved.path;
+    let name = &header.case.scenario;
     let is_test = tests::is_test_engine(header.engine.as_deref());
     if arguments.crash.is_some() && header.engine.as_deref() != Some("store") {
         return Err(Failure::usage("--crash: expected the case of a store's sweep"));
     }
+
     let absolute = path.canonicalize().map_err(|error| Failure::unreadable(&path, &error))?;
     let debugger = arguments.debugger.clone().map_or_else(find_debugger, Ok)?;
     let mut command = Command::new(&debugger);
     let is_lldb = debugger.contains("lldb");
     if is_test {
-        // The simulated kernel catches system calls and breakpoints with these signals, so the
-        // debugger must pass them on to the program.
-        command.args(match is_lldb {
-            true => ["-O", "process handle --stop false --notify false --pass true SIGSYS SIGILL"],
-            false => ["-iex", "handle SIGSYS SIGILL nostop noprint pass"],
-        });
-
         let is_program = unclaimed::is_of_system(&header) || unclaimed::is_of_command(name);
-        let stop = PreemptionStop::of(&saved.text, is_program);
-        stop.iter().for_each(|stop| eprintln!("note: {}", stop.note()));
-        if stop == Some(PreemptionStop::Possible) {
-            command.args(match is_lldb {
-                true => ["-o", "breakpoint set --name tribunal_preempts"],
-                false => ["-ex", "break tribunal_preempts"],
-            });
-        }
+        prepare_for_simulation(&mut command, is_lldb, PreemptionStop::of(&saved.text, is_program));
     }
     command.args(&arguments.rest).arg(if is_lldb { "--" } else { "--args" });
+
     match header.engine.as_deref() {
         None => {
             repros::scenario(registry, name, &path)?;
@@ -79,11 +68,14 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             command.args(["replay", "--once"]).arg(absolute);
         }
         Some(_) if is_test => {
-            let test = match unclaimed::is_of_system(&header) {
-                true => systems::of_case(&path, name)?,
-                false if unclaimed::is_of_command(name) => notes::find(&path, name)?.test,
-                false => cases::test_of(&path, name, |test| debug_flags(test, &arguments.with))?,
+            let test = if unclaimed::is_of_system(&header) {
+                systems::of_case(&path, name)?
+            } else if unclaimed::is_of_command(name) {
+                notes::find(&path, name)?.test
+            } else {
+                cases::test_of(&path, name, |test| debug_flags(test, &arguments.with))?
             };
+
             let debugged = test.command(Role::Debug);
             command.arg(debugged.get_program()).args(debugged.get_args());
             command.envs(debugged.get_envs().filter_map(|(name, value)| Some((name, value?))));
@@ -97,7 +89,30 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             )));
         }
     }
+
+    // This returns only if the debugger cannot start.
     Err(Failure::file(rebuild::exec(&mut command).message))
+}
+
+/// Adds the debugger's commands for a case that runs on the simulated kernel.
+fn prepare_for_simulation(command: &mut Command, is_lldb: bool, stop: Option<PreemptionStop>) {
+    // That kernel catches system calls and breakpoints with these signals, so the debugger must
+    // pass them on to the program.
+    command.args(if is_lldb {
+        ["-O", "process handle --stop false --notify false --pass true SIGSYS SIGILL"]
+    } else {
+        ["-iex", "handle SIGSYS SIGILL nostop noprint pass"]
+    });
+
+    let Some(stop) = stop else { return };
+    eprintln!("note: {}", stop.note());
+    if stop == PreemptionStop::Possible {
+        command.args(if is_lldb {
+            ["-o", "breakpoint set --name tribunal_preempts"]
+        } else {
+            ["-ex", "break tribunal_preempts"]
+        });
+    }
 }
 
 /// Whether the debugger can stop at the preemptions that a case lists.
@@ -116,11 +131,14 @@ impl PreemptionStop {
         let lists = nodes.filter_map(|node| node.get("choices")?.get("preempt")?.as_array());
         let preemptions = Vec::from_iter(lists.flatten());
 
-        match preemptions.iter().any(|own| own.get("instruction").is_some()) {
-            _ if preemptions.is_empty() => None,
-            _ if is_program => Some(Self::InProgram),
-            true => Some(Self::Stepped),
-            false => Some(Self::Possible),
+        if preemptions.is_empty() {
+            None
+        } else if is_program {
+            Some(Self::InProgram)
+        } else if preemptions.iter().any(|listed| listed.get("instruction").is_some()) {
+            Some(Self::Stepped)
+        } else {
+            Some(Self::Possible)
         }
     }
 

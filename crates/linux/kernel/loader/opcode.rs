@@ -1,4 +1,6 @@
 //! Classifies the instructions of x86-64. Both the loader and the simulation compile this file.
+//!
+//! The loader has no dependencies and sees every step, so this looks only at the first bytes.
 
 /// The kinds of instructions that matter while a thread is single-stepped.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,10 +23,14 @@ impl Opcode {
         let mut repeats = false;
         for offset in 0..MAX_LENGTH {
             match byte_at(offset) {
+                // `lock`.
                 0xf0 => return Self::Atomic,
+                // `xchg`, unless the next byte names two registers.
                 0x86 | 0x87 if byte_at(offset + 1) >> 6 != 3 => return Self::Atomic,
+                // `pushf`, and `pause`.
                 0x9c => return Self::Barrier,
                 0xf3 if byte_at(offset + 1) == 0x90 => return Self::Barrier,
+                // `repne` and `rep`, and the string instructions.
                 0xf2 | 0xf3 => repeats = true,
                 0xa4..=0xa7 | 0xaa..=0xaf if repeats => return Self::Repeated,
                 // The other prefixes.

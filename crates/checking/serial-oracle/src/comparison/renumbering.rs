@@ -116,9 +116,9 @@ impl Oracle<'_> {
         }
 
         let may_have_gap = is_from_sequence(old) && is_from_sequence(new);
-        Ok(may_have_gap && self.numbers_new_row(number, effort)?
+        Ok((may_have_gap && self.numbers_new_row(number, effort)?)
             || self.follows_new_row(identities, number, effort)?
-            || may_have_gap && self.follows_failed_draw(identities, number, case, effort)?)
+            || (may_have_gap && self.follows_failed_draw(identities, number, case, effort)?))
     }
 
     /// Returns whether an id is higher because a failed attempt has used up numbers.
@@ -219,15 +219,17 @@ impl Oracle<'_> {
             // A quantity often equals an id by chance, so a plain field needs evidence. So does a
             // reference if two rows have only swapped their numbers, which any order may show.
             let is_in_text = !number.word.is_whole_value || number.word.form != Form::Integer;
-            let is_likely = match number.is_in_state() {
-                true => is_in_text || is_id && identities.has_gap(row),
-                false => is_in_text || is_id || number.is_only_number(),
+            let is_likely = if number.is_in_state() {
+                is_in_text || (is_id && identities.has_gap(row))
+            } else {
+                is_in_text || is_id || number.is_only_number()
             };
 
-            let trends = [self.trend(number)?, self.trend(row)?];
-            if trends == [Trend::Advances; 2]
-                || is_likely && trends != [Trend::Repeats, Trend::Advances]
-            {
+            let trend = self.trend(number)?;
+            let row_advances = self.trend(row)? == Trend::Advances;
+            let is_confirmed = row_advances && trend == Trend::Advances;
+            let is_refuted = row_advances && trend == Trend::Repeats;
+            if is_confirmed || (is_likely && !is_refuted) {
                 return Ok(true);
             }
         }
@@ -240,8 +242,8 @@ impl Oracle<'_> {
             let earlier = self.earlier_text(number.comparison, &number.pair, request_count)?;
             // Equal rows are paired arbitrarily, so a row's own number can seem to replace another.
             let is_stale = earlier.is_some_and(|text| value_of(text) == number.actual);
-            if is_stale || !number.is_own() && earlier.is_some_and(|text| number_in(text).is_some())
-            {
+            let had_number = earlier.is_some_and(|text| number_in(text).is_some());
+            if is_stale || (had_number && !number.is_own()) {
                 return Ok(true);
             }
         }

@@ -2,7 +2,7 @@
 //!
 //! A preemption matters only if another thread can run, and later uses the same atomic or lock. Two
 //! loads commute, so one of the two must write. This is the idea of dynamic partial-order reduction
-//! (Flanagan and Godefroid, POPL 2005).
+//! (Flanagan and Godefroid, POPL 2005). Such a place is called a *meeting*.
 
 use super::{Arrival, Place, Watched};
 use crate::os::code::Access;
@@ -47,6 +47,7 @@ pub struct Survey {
 }
 
 impl Watched {
+    /// Sums up the run, and finds its meetings by going through its visits from the last.
     pub(crate) fn survey(&self, budget: u32) -> Survey {
         let mut survey = Survey {
             paths: self.paths.len() as u32,
@@ -62,7 +63,8 @@ impl Watched {
         {
             let writes = arrival.place.access != Access::Load;
             let users = later.entry((process, arrival.word)).or_default();
-            let conflicts = |&(other, also): &(u32, bool)| other != *thread && (writes || also);
+            let conflicts =
+                |&(other, other_writes): &(u32, bool)| other != *thread && (writes || other_writes);
             let meets = *has_rival && users.iter().any(conflicts);
             users.insert((*thread, writes));
 
@@ -70,8 +72,12 @@ impl Watched {
                 survey.skips_rounds = true;
             } else if meets {
                 let at = |after| Meeting { thread: *thread, place: arrival.place.clone(), after };
-                survey.meetings.extend(writes.then(|| at(true)));
-                survey.meetings.extend((arrival.stops == 0).then(|| at(false)));
+                if writes {
+                    survey.meetings.push(at(true));
+                }
+                if arrival.stops == 0 {
+                    survey.meetings.push(at(false));
+                }
             }
         }
         survey.meetings.reverse();

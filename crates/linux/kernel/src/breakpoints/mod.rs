@@ -3,6 +3,9 @@
 //! An uncontended lock or an atomic makes no system call, so a race on those has none within its
 //! window. But a thread passes few of them, and a breakpoint at each costs nothing in between.
 //!
+//! A *site* is such an instruction, a *hit* is a thread's arrival at one, and a *path* is a site
+//! together with its callers.
+//!
 //! `rules` chooses among the places at random. `meetings` finds the few that a search must try to
 //! have tried every schedule.
 
@@ -46,6 +49,7 @@ pub struct Place {
 pub(crate) struct Arrival {
     pub(crate) place: Place,
     pub(crate) step: Step,
+    /// The address of the atomic or the lock.
     word: u64,
     /// How often the thread has been preempted before the site.
     pub(crate) stops: usize,
@@ -54,8 +58,10 @@ pub(crate) struct Arrival {
 /// What one thread has reached.
 #[derive(Default)]
 pub(crate) struct Trail {
+    /// Its number of hits for each function and kind of access, and for each path.
     by_place: BTreeMap<(Arc<str>, Access), u32>,
     by_path: BTreeMap<u64, u32>,
+    /// The hit at which it stands.
     pub(crate) arrival: Option<Arrival>,
     /// The number of its system calls at its last hit.
     pub(crate) calls: u32,
@@ -66,12 +72,14 @@ pub(crate) struct Trail {
 pub(crate) struct Watched {
     /// The part of the budget that has been used.
     pub(crate) spent: u32,
+    /// The number of preemptions at sites.
     pub(crate) stops: u32,
     /// When its last random hold ends.
     pub(crate) held_until: u64,
     /// Whether the functions of an executable are unknown.
     pub(crate) has_opaque_code: bool,
     pub(crate) priorities: Priorities,
+    /// The number of hits.
     steps: u32,
     /// The rank of each path.
     paths: BTreeMap<u64, u32>,

@@ -17,6 +17,12 @@ const HELD_ROUNDS: u32 = 16;
 /// their rank, so a service's few are not lost among a library's hundreds.
 const FAVORED_PATHS: u32 = 16;
 
+/// A path's draw is a fraction with this many bits.
+const FRACTION_BITS: u32 = 16;
+/// PCT's two kinds of draws, as the first part of their addresses.
+const POINT_DRAW: u64 = 0;
+const PRIORITY_DRAW: u64 = 1;
+
 /// A rule for the preemptions at breakpoints.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Picker {
@@ -71,21 +77,25 @@ impl Picker {
         let mut rng = Rng::at(seed.into(), [step.path, round.into()]);
 
         // A fraction, so that a path stays chosen when shrinking lowers its rank.
-        let (fraction, side) = (rng.below(1 << 16), rng.below(2) == 0);
+        let fraction = rng.below(1 << FRACTION_BITS);
+        let is_held_after = rng.below(2) == 0;
+
+        // The odds are `FAVORED_PATHS` in `out_of`.
         let out_of = u64::from(one_in) * u64::from(step.rank.max(FAVORED_PATHS));
-        let is_chosen =
-            fraction.saturating_mul(out_of) < u64::from(FAVORED_PATHS) << 16 && side == after;
+        let is_chosen = fraction.saturating_mul(out_of) < u64::from(FAVORED_PATHS) << FRACTION_BITS;
         let may_hold = step.round <= HELD_ROUNDS && !(draws_rounds && holds_another);
-        (is_chosen && may_hold).then_some(delay)
+        (is_chosen && is_held_after == after && may_hold).then_some(delay)
     }
 
     /// Returns the priority to which a thread drops before or after a step, if that is one of PCT's
     /// points. The points are drawn independently, so their priorities are in no order of time.
     pub(crate) fn drop_at(self, step: Step, after: bool) -> Option<i64> {
         let Self::Pct { seed, depth, steps } = self else { return None };
+        // Each step has two possible points: before it, and after it.
         let here = 2 * u64::from(step.number - 1) + u64::from(after);
-        let point =
-            |index: u32| Rng::at(seed.into(), [0, index.into()]).below(2 * u64::from(steps));
+        let point = |index: u32| {
+            Rng::at(seed.into(), [POINT_DRAW, index.into()]).below(2 * u64::from(steps))
+        };
         (1..depth).find(|index| steps > 0 && point(*index) == here).map(i64::from)
     }
 }
@@ -110,7 +120,9 @@ impl Priorities {
     ) -> Option<u32> {
         let Picker::Pct { seed, depth, .. } = picker else { return None };
         let rank = |thread: &u32| {
-            let first = || Rng::at(seed.into(), [1, (*thread).into()]).below(1 << 32) as i64;
+            // A first priority is above those of all points, which are less than `depth`.
+            let first =
+                || Rng::at(seed.into(), [PRIORITY_DRAW, (*thread).into()]).below(1 << 32) as i64;
             let priority = self.dropped.get(thread).copied();
             // No two threads are equal, so they cannot pass the processor back and forth.
             (priority.unwrap_or_else(|| i64::from(depth) + first()), *thread)
@@ -125,7 +137,8 @@ mod tests {
 
     /// Returns the order in which threads with this many steps each make them.
     fn schedule(picker: Picker, lengths: &[u32]) -> Vec<u32> {
-        let (mut left, mut order) = (lengths.to_vec(), Vec::new());
+        let mut left = lengths.to_vec();
+        let mut order = Vec::new();
         let mut priorities = Priorities::default();
 
         loop {
@@ -156,7 +169,8 @@ mod tests {
     #[test]
     fn a_bug_of_depth_three_is_found_as_often_as_the_paper_promises() {
         const RUNS: u32 = 20_000;
-        let (threads, steps) = (2, 8);
+        let threads = 2;
+        let steps = 8;
 
         let picker = |seed| Picker::Pct { seed, depth: 3, steps };
         let runs = (0..RUNS).map(|seed| schedule(picker(seed), &[4, 4]));

@@ -23,6 +23,13 @@ use std::time::Duration;
 
 pub(super) const MAX_FRAMES: usize = 128;
 const SHOWN_FRAMES: usize = 12;
+/// How many stacks a run keeps: of log records and of disk changes, and of preemptions.
+const MAX_CALL_STACKS: usize = 50_000;
+const MAX_STOP_STACKS: usize = 1000;
+/// How long a thread gets to reply with its stack, in milliseconds of real time.
+const REPLY_TIME_MS: u32 = 5000;
+/// The exit code for a failure of Tribunal itself.
+const INTERNAL_ERROR: i32 = 70;
 
 /// The return addresses of a stack, innermost first, padded with zeros.
 pub(super) type Stack = [usize; MAX_FRAMES];
@@ -43,6 +50,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Installs the handler, and reserves the room for all stacks of a run.
 pub(super) fn prepare() {
     static INSTALL: Once = Once::new();
     // SAFETY: only `ask` sends this signal. See `on_request`.
@@ -51,19 +59,21 @@ pub(super) fn prepare() {
         // The unwinder's first use makes a system call. Do it now, so that all runs are alike.
         capture();
     });
+
     let mut logged = lock(&LOGGED);
     logged.clear();
-    logged.reserve(50_000);
+    logged.reserve(MAX_CALL_STACKS);
     let mut changed = lock(&CHANGED);
     changed.clear();
-    changed.reserve(50_000);
+    changed.reserve(MAX_CALL_STACKS);
     let mut stops = lock(&STOPS);
     stops.clear();
-    stops.reserve(1000);
+    stops.reserve(MAX_STOP_STACKS);
 }
 
 pub(super) fn capture() -> Stack {
-    let (mut stack, mut depth) = ([0; MAX_FRAMES], 0);
+    let mut stack = [0; MAX_FRAMES];
+    let mut depth = 0;
     // SAFETY: libgcc's unwinder needs no outside synchronization.
     unsafe {
         backtrace::trace_unsynchronized(|frame| {
@@ -133,8 +143,11 @@ extern "C" fn on_request(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
 /// Returns the stack of a real thread.
 fn ask(thread: i32) -> Option<Stack> {
     *lock(&REPLY) = None;
-    raw::signal_thread(thread, libc::SIGRTMAX()).then_some(())?;
-    (0..5000).find_map(|_| {
+    if !raw::signal_thread(thread, libc::SIGRTMAX()) {
+        return None;
+    }
+
+    (0..REPLY_TIME_MS).find_map(|_| {
         std::thread::sleep(Duration::from_millis(1));
         lock(&REPLY).take()
     })
@@ -145,7 +158,7 @@ fn ask(thread: i32) -> Option<Stack> {
 pub(super) fn freeze(thread: i32) {
     FREEZE.store(true, Ordering::SeqCst);
     if ask(thread).is_none() {
-        super::process::exit(70);
+        super::process::exit(INTERNAL_ERROR);
     }
     FREEZE.store(false, Ordering::SeqCst);
 }
@@ -215,10 +228,15 @@ fn describe(which: Threads) -> Vec<ThreadDescription> {
 
     for (id, (thread, real)) in kernel.scheduler.threads.iter().zip(threads).enumerate() {
         let is_running = id == *running;
-        let is_left_out = which == if is_running { Threads::Others } else { Threads::Running };
+        let is_left_out = match which {
+            Threads::Running => !is_running,
+            Threads::Others => is_running,
+            Threads::All => false,
+        };
         if matches!(thread.status, Status::Ended | Status::Killed) || real.id == 0 || is_left_out {
             continue;
         }
+
         let channel = kernel.scheduler.waiters.iter().find(|(_, waiter)| *waiter == id);
         let state = match (thread.status, channel.map(|(channel, _)| channel), real.call) {
             (Status::Blocked, Some(Channel::Thread(_)), _) => "joins a thread".to_owned(),
@@ -283,6 +301,7 @@ fn format_stack(frames: &[Frame]) -> String {
     text
 }
 
+/// A function on a stack, with its file and line if those are known.
 pub(super) struct Frame {
     function: String,
     pub(super) source: Option<(PathBuf, u32)>,
@@ -376,8 +395,10 @@ pub fn source_lines(package: &Path, folders: &[&str]) -> BTreeMap<u64, String> {
 pub fn call_site(change: u64, depth: usize) -> Vec<String> {
     const WRAPPERS: [&str; 5] =
         ["std::", "rustix::", "store::run::", "store::adapter::", "store::options::"];
-    let stack =
-        lock(&CHANGED).iter().find(|(changes, _)| changes.contains(&change)).map(|entry| entry.1);
+    let stack = lock(&CHANGED)
+        .iter()
+        .find(|(changes, _)| changes.contains(&change))
+        .map(|(_, stack)| *stack);
     let package = std::env::current_dir().unwrap_or_default();
     let is_program = |address: &usize| {
         let object = |address| object_at(address).map(|(start, _)| start);

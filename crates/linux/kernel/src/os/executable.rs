@@ -52,6 +52,7 @@ pub(crate) fn suspension(drop_code: usize, state: u8) -> Option<(PathBuf, u32)> 
     })
 }
 
+/// Returns what this process adds to the addresses in its executable.
 fn load_address(elf: &Elf<'_>) -> Option<u64> {
     // SAFETY: the call only reads the auxiliary vector.
     unsafe { libc::getauxval(libc::AT_ENTRY) }.checked_sub(elf.entry())
@@ -69,6 +70,7 @@ fn initial_bytes<'a>(elf: &Elf<'a>, symbol: &impl object::ObjectSymbol<'a>) -> O
     }
 }
 
+/// Maps the executable while `read` runs. Raw calls avoid the allocations of `std::fs`.
 fn with_own_file<T>(read: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
     let path = c"/proc/self/exe".as_ptr().addr();
     let call = |number, arguments| {
@@ -98,8 +100,9 @@ fn with_own_file<T>(read: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
 /// Returns whether a name has these bytes. This is fast in an unoptimized build too.
 pub(crate) fn contains(name: &[u8], part: &[u8]) -> bool {
     // SAFETY: both pointers are valid for their lengths.
-    !unsafe { libc::memmem(name.as_ptr().cast(), name.len(), part.as_ptr().cast(), part.len()) }
-        .is_null()
+    let found =
+        unsafe { libc::memmem(name.as_ptr().cast(), name.len(), part.as_ptr().cast(), part.len()) };
+    !found.is_null()
 }
 
 /// Returns the names of these crates' statics that no longer have their first values. The calling

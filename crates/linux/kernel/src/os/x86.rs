@@ -1,4 +1,5 @@
-//! Decodes the x86-64 instruction at which a thread stands.
+//! Decodes the x86-64 instruction at which a thread stands, and carries out a few kinds itself,
+//! because a single step costs a signal.
 
 use super::memory::RealMemory;
 use crate::memory::Addr;
@@ -59,12 +60,12 @@ pub(crate) fn operands(
     /// The place in `Registers` of each register, by its number in machine code.
     const PLACES: [usize; 16] = [13, 14, 12, 11, 15, 10, 9, 8, 0, 1, 2, 3, 4, 5, 6, 7];
     let value = move |register: Register, _, _| {
-        let since = |first: Register| (register as usize).checked_sub(first as usize);
-        let general = [Register::RAX, Register::EAX].map(|first| PLACES.get(since(first)?));
+        // The decoder numbers the registers of each width consecutively.
+        let place = |first: Register| PLACES.get((register as usize).checked_sub(first as usize)?);
         match register {
             Register::FS => Some(thread_pointer),
             Register::ES | Register::CS | Register::SS | Register::DS | Register::GS => Some(0),
-            _ => general.into_iter().flatten().next().map(|place| registers[*place]),
+            _ => place(Register::RAX).or(place(Register::EAX)).map(|place| registers[*place]),
         }
     };
 

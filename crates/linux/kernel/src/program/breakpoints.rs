@@ -19,6 +19,10 @@ use std::sync::Arc;
 const INT3: u8 = 0xcc;
 const LOCK_PREFIX: u8 = 0xf0;
 
+/// What is not simulated, as the reason for an unknown verdict.
+const COPIED_CODE: &str = "a program that copies its own code, which has breakpoints in this case";
+const OWN_CODE: &str = "a program that protects its own code, which has breakpoints in this case";
+
 /// The breakpoints of all programs.
 #[derive(Default)]
 pub(crate) struct Patches {
@@ -27,6 +31,7 @@ pub(crate) struct Patches {
     binaries: Map<Ino, Option<Arc<Binary>>>,
 }
 
+/// The code of one address space, and whether it has breakpoints now.
 #[derive(Clone)]
 struct Patched {
     code: Code,
@@ -68,20 +73,25 @@ impl Kernel {
         let real = self.programs.task(thread).real.clone();
         if let Some(Patched { code, is_armed }) = self.programs.patches.spaces.get_mut(&space) {
             if !are_live && std::mem::take(is_armed) {
-                code.parts.iter().for_each(|part| _ = patch(&real, part, false));
+                for part in &code.parts {
+                    _ = patch(&real, part, false);
+                }
             }
         } else if self.wants_breakpoints(thread) {
             let code = Code::new(self.find_code(thread));
-            let failures = code.parts.iter().filter(|part| patch(&real, part, true).is_err());
             let machine = self.scheduler.threads[thread].machine;
-            self.machines[machine.0].watched.has_opaque_code |= failures.count() > 0;
+            for part in &code.parts {
+                self.machines[machine.0].watched.has_opaque_code |=
+                    patch(&real, part, true).is_err();
+            }
             self.programs.patches.spaces.insert(space, Patched { code, is_armed: true });
         }
     }
 
     /// Returns the executable and the libraries of a thread's process.
     fn find_code(&mut self, thread: ThreadId) -> Vec<Mapped> {
-        let (pid, machine) = (self.pid_of(thread), self.scheduler.threads[thread].machine);
+        let pid = self.pid_of(thread);
+        let machine = self.scheduler.threads[thread].machine;
         let executable = self.programs.process(pid).image.inode;
         let maps = self.programs.task(thread).real.maps();
 
@@ -111,16 +121,18 @@ impl Kernel {
 
     /// Returns whether a trap is one of our breakpoints. The thread then stands before its site.
     pub(crate) fn reach_breakpoint(&mut self, thread: ThreadId, trap: &Trap) -> SysResult<bool> {
-        if (trap.signal, trap.code) != (libc::SIGTRAP, libc::SI_KERNEL) {
+        if trap.signal != libc::SIGTRAP || trap.code != libc::SI_KERNEL {
             return Ok(false);
         }
         let space = self.space_of(thread);
         let task = self.programs.task(thread);
-        let (real, mut registers) = (task.real.clone(), task.registers);
+        let real = task.real.clone();
+        let mut registers = task.registers;
         let Some(Patched { code, .. }) = self.programs.patches.spaces.get_mut(&space) else {
             return Ok(false);
         };
 
+        // The trap comes after the one byte of `int3`.
         let address = registers.next_instruction().0 as u64 - 1;
         registers.jump(Addr(address as usize));
         let Some(site) = code.site_at(address) else {
@@ -128,9 +140,14 @@ impl Kernel {
             return if is_own { Ok(false) } else { unsupported(COPIED_CODE) };
         };
 
-        let hit = code.hit(&site, registers.0.first_chunk().expect("they come first"), &*real);
+        let hit = code.hit(
+            &site,
+            registers.0.first_chunk().expect("a context starts with the general registers"),
+            &*real,
+        );
         let task = self.programs.task(thread);
-        (task.registers, task.site) = (registers, Some(site));
+        task.registers = registers;
+        task.site = Some(site);
         self.reach_site(thread, hit);
         Ok(true)
     }
@@ -159,13 +176,18 @@ impl Kernel {
         Ok(Departure::Preempted)
     }
 
+    /// Executes the instruction under a breakpoint. Returns its trap, if it has one.
     fn step_over(&mut self, thread: ThreadId, site: &Site) -> SysResult<Option<Trap>> {
         let space = self.space_of(thread);
         let is_armed = self.programs.patches.spaces.get(&space).is_some_and(|own| own.is_armed);
         let task = self.programs.task(thread);
 
         // Most hits are loads, and a single step costs more than the hit itself.
-        let registers = task.registers.0.first_chunk_mut().expect("they come first");
+        let registers = task
+            .registers
+            .0
+            .first_chunk_mut()
+            .expect("a context starts with the general registers");
         let instruction = x86::decode(site.code(), site.address);
         if x86::emulate_load(&instruction, &*task.real, registers).is_some() {
             return Ok(None);
@@ -182,9 +204,6 @@ impl Kernel {
         Ok(trap)
     }
 }
-
-const COPIED_CODE: &str = "a program that copies its own code, which has breakpoints in this case";
-const OWN_CODE: &str = "a program that protects its own code, which has breakpoints in this case";
 
 /// Returns the addresses and the file's offset in a line of `/proc/self/maps`, if it is for code.
 fn private_code(line: &str) -> Option<(Range<u64>, u64)> {
@@ -218,7 +237,9 @@ fn patch(real: &child::Thread, part: &Mapped, arms: bool) -> SysResult<()> {
             let (old, new) = if arms { (site.code()[0], INT3) } else { (INT3, site.code()[0]) };
             let byte = &mut bytes[site.address as usize % PAGE];
             // The program may have changed its code since it was mapped.
-            *byte = if *byte == old { new } else { *byte };
+            if *byte == old {
+                *byte = new;
+            }
         }
         real.write(page, &bytes)?;
     }

@@ -1,4 +1,8 @@
 //! Preempts threads at their system calls, and carries out every kind of preemption.
+//!
+//! A machine's schedule either *lists* its preemptions, as that of a shrunk case does, or has them
+//! drawn at random, before or after a call. A machine under *load* also gets long ones. A thread's
+//! *rivals* are the other threads of its process.
 
 use super::{Scheduler, Status, TIME_SLICE, Thread};
 use crate::descriptor::Kind;
@@ -14,6 +18,16 @@ use crate::state::Kernel;
 use node::Rng;
 use std::time::Duration;
 use world::parts::nanos;
+
+/// The delays of a random preemption, in microseconds. With 0, the thread only yields.
+const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
+/// Those on a slow machine, which outlast a short sleep or a request.
+const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
+/// Those of a thread that has just woken another, which then needs time to get ahead.
+const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
+/// The rates at which such a thread is preempted. Some interleavings need that several times in a
+/// row, so each process draws one rate, and uses it for all its wakes.
+const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
 
 /// A preemption that has happened.
 pub(crate) struct Preempted {
@@ -78,6 +92,7 @@ impl Kernel {
         }
         self.scheduler.threads[id].interrupted = self.programs.find(id).is_none();
 
+        // The thread that the preemption names moves to the front of the queue.
         let Scheduler { threads, ready, .. } = &mut self.scheduler;
         let is_successor = |other: &ThreadId| {
             threads[*other].machine == machine && Some(threads[*other].ordinal) == successor
@@ -98,7 +113,7 @@ impl Kernel {
         let names_target = is_at_call && (is_listed || is_traced_program);
         let target = names_target.then(|| self.name_target(id)).flatten();
 
-        let lacks_name = !is_at_call || is_listed && call.is_some() && target.is_none();
+        let lacks_name = !is_at_call || (is_listed && call.is_some() && target.is_none());
         let task = self.programs.find(id).filter(|_| is_traced_program && lacks_name);
         let stack = task.and_then(|task| task.real.capture(&task.registers.0));
         self.scheduler.preempted.push(Preempted { machine, preemption, call, target, stack });
@@ -123,11 +138,11 @@ impl Kernel {
                     Kind::Inode(ref handle) => self.fs.path(handle.inode),
                     Kind::Socket(socket) => {
                         let peer = self.net.peer_address(socket).ok();
-                        return match (peer, self.net.local_address(socket)) {
-                            (Some(Address::Inet(peer)), _) => Some(format!("the socket to {peer}")),
-                            (_, Address::Inet(own)) => Some(format!("the socket at {own}")),
-                            _ => Some("a local socket".to_owned()),
-                        };
+                        return Some(match (peer, self.net.local_address(socket)) {
+                            (Some(Address::Inet(peer)), _) => format!("the socket to {peer}"),
+                            (_, Address::Inet(own)) => format!("the socket at {own}"),
+                            _ => "a local socket".to_owned(),
+                        });
                     }
                     Kind::Pipe(_) => return Some("a pipe".to_owned()),
                     _ => return None,
@@ -198,8 +213,10 @@ impl Kernel {
         let machine = &self.machines[machine.0];
         let load = machine.schedule.load?;
 
+        // The inverted key keeps these draws apart from those of `scheduled_preemption`.
         let mut rng = Rng::at(!machine.key(self.config.seed), [thread.into(), call.into()]);
-        if after != (call > 0 && rng.below(2) == 0) {
+        let is_due_after = call > 0 && rng.below(2) == 0;
+        if after != is_due_after {
             return None;
         }
 
@@ -209,11 +226,8 @@ impl Kernel {
         Some(self.at_last_call(id, after, delay))
     }
 
+    /// Returns the preemption that the schedule lists or draws at a thread's current call.
     fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
-        const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
-        const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
-        const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
-        const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];
         let Schedule { one_in, is_slow, .. } = &machine.schedule;
@@ -234,10 +248,9 @@ impl Kernel {
         let Scheduler { threads, last_readied, .. } = &self.scheduler;
         let has_woken_sibling =
             last_readied.is_some_and(|last| threads[last].machine == threads[id].machine);
+
         // Preempt more often at thread starts and wakes, because they decide the order of the
-        // threads. On Linux too, a woken thread often runs before its waker continues. Some
-        // interleavings need that several times in a row, so each process draws one preemption rate
-        // and uses it for all its wakes.
+        // threads. On Linux too, a woken thread often runs before its waker continues.
         let (chosen, delays) = match call {
             0 => (rng.below(2) == 0, DELAYS_US),
             _ if after && has_woken_sibling => {
@@ -246,8 +259,9 @@ impl Kernel {
             }
             _ => (rng.below(u64::from(*one_in)) == 0 && (rng.below(2) == 0) == after, DELAYS_US),
         };
+
         let delays = if *is_slow && delays == DELAYS_US { SLOW_DELAYS_US } else { delays };
-        let delay = Duration::from_micros(delays[rng.below(4) as usize]);
+        let delay = Duration::from_micros(delays[rng.below(delays.len() as u64) as usize]);
         chosen.then(|| self.at_last_call(id, after, delay))
     }
 }

@@ -48,7 +48,9 @@ impl Kernel {
     /// Preempts a thread that stands before a site, if that is due. Returns whether it was.
     pub(crate) fn preempt_before_site(&mut self, id: ThreadId) -> bool {
         let Some(preemption) = self.due_at_site(id, false) else { return false };
-        self.scheduler.threads[id].trail.arrival.iter_mut().for_each(|own| own.stops += 1);
+        if let Some(arrival) = &mut self.scheduler.threads[id].trail.arrival {
+            arrival.stops += 1;
+        }
         self.stop_at_site(id, preemption);
         true
     }
@@ -60,7 +62,8 @@ impl Kernel {
 
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
         let spares_first = self.machines[machine.0].schedule.breakpoints?.spares_first;
-        let (pid, has_rival) = (self.pid_of(id), self.has_rival(id, spares_first, RIVAL_WITHIN));
+        let pid = self.pid_of(id);
+        let has_rival = self.has_rival(id, spares_first, RIVAL_WITHIN);
         self.machines[machine.0].watched.pass(arrival, ordinal, pid, has_rival);
         due
     }
@@ -71,6 +74,7 @@ impl Kernel {
         self.suspend(id, preemption);
     }
 
+    /// Returns the preemption that is due at a thread's site: a listed one, or else a drawn one.
     fn due_at_site(&mut self, id: ThreadId, after: bool) -> Option<Preemption> {
         let thread = &self.scheduler.threads[id];
         let machine = &self.machines[thread.machine.0];
@@ -81,6 +85,7 @@ impl Kernel {
             matches!(&listed.point, Point::Site(place) if *place == arrival.place)
                 && listed.after == after
         };
+        // A schedule may list several preemptions before one site.
         let done = if after { 0 } else { arrival.stops };
         if let Some(listed) = self.listed_preemptions(id).filter(is_here).nth(done) {
             return Some(listed.clone());
@@ -91,6 +96,7 @@ impl Kernel {
         self.pick_at_site(id, picker, arrival, after, breakpoints.spares_first)
     }
 
+    /// Asks the picker whether to hold a thread, or to let one with a higher priority run.
     fn pick_at_site(
         &mut self,
         id: ThreadId,
@@ -100,6 +106,7 @@ impl Kernel {
         spares_first: bool,
     ) -> Option<Preemption> {
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
+        // A thread that returns from a preemption asks again, and must not get the same draw.
         let is_first_look = after || stops == 0;
         let watched = &mut self.machines[machine.0].watched;
 
@@ -115,6 +122,7 @@ impl Kernel {
             None if after => return None,
             None => {}
         }
+
         let ready = self.rivals(id, spares_first).filter(|rival| rival.status == Status::Runnable);
         let ready = ready.filter(|rival| !rival.is_stopped).map(|rival| rival.ordinal);
         let priorities = &self.machines[machine.0].watched.priorities;

@@ -12,6 +12,7 @@ pub(crate) const KEY: &str = "TRIBUNAL_KEY";
 /// The one that stands for the number to append.
 pub(crate) const VALUE: &str = "TRIBUNAL_VALUE";
 
+/// The keys of that table.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "the table [workload.transactions]")]
 pub(crate) struct Transactions {
@@ -19,6 +20,7 @@ pub(crate) struct Transactions {
     pub(crate) run: Script,
     /// The level to check, as `tribunal check` names it.
     isolation: Spanned<String>,
+    /// The statements that begin a transaction, append to a list, and print one.
     pub(crate) begin: Option<Spanned<String>>,
     pub(crate) append: Spanned<String>,
     pub(crate) read: Spanned<String>,

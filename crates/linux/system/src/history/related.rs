@@ -64,7 +64,7 @@ pub(super) fn calls(entries: &[Entry], judgement: &Judgement) -> Vec<u32> {
     let candidates = Vec::from_iter(operations.iter().filter(|other| other.start < horizon));
 
     let mut suspects = candidates.clone();
-    suspects.retain(|other| other.is_cited || other.is_carrier && other.is_update);
+    suspects.retain(|other| other.is_cited || (other.is_carrier && other.is_update));
 
     let mut related = Vec::new();
     for operation in candidates.into_iter().filter(|operation| !operation.is_cited) {

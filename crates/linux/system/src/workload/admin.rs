@@ -37,8 +37,7 @@ impl Run<'_> {
     ) {
         let driver = self.driver;
         let by = Role::Client(client);
-        let script = self.workload.admin.iter().find(|(key, _)| key.get_ref() == name);
-        let command = self.command_at(script.expect("the name is from the file").1, server);
+        let command = self.command_at(&self.workload.admin[name], server);
 
         let text = format!("{name} at {}", driver.name(server));
         let operation = driver.calls().begin(Some(client), turn, text);

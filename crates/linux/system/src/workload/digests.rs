@@ -26,15 +26,30 @@ const MISSING_HOST: &str = "missing.invalid";
 
 /// The results of asking every server once.
 struct Round {
-    /// The text of each server that has answered.
-    answers: Vec<(NodeId, String)>,
+    /// The output of each server that has answered.
+    answers: Vec<ServerText>,
     /// What each of the others has done instead.
-    failures: Vec<(NodeId, String)>,
+    failures: Vec<ServerText>,
+}
+
+struct ServerText {
+    server: NodeId,
+    text: String,
+}
+
+/// How badly a command has fared, although it has ended well. The first field weighs most.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Trouble {
+    has_read_nothing: bool,
+    words_on_stderr: usize,
 }
 
 impl Round {
     fn of(results: Vec<(NodeId, Result<Ended, Uncounted>)>) -> Self {
-        let trouble = |ended: &Ended| (!ended.replies.has_any, ended.remarks().words.len());
+        let trouble = |ended: &Ended| Trouble {
+            has_read_nothing: !ended.replies.has_any,
+            words_on_stderr: ended.remarks().words.len(),
+        };
         let least =
             results.iter().filter_map(|(_, result)| result.as_ref().ok()).map(trouble).min();
 
@@ -43,25 +58,26 @@ impl Round {
             match result {
                 Ok(ended) if Some(trouble(&ended)) == least => {
                     let text = String::from_utf8_lossy(&ended.output.stdout);
-                    round.answers.push((server, text.into_owned()));
+                    round.answers.push(ServerText { server, text: text.into_owned() });
                 }
-                Ok(ended) => round.failures.push((server, ended.printed())),
-                Err(why) => round.failures.push((server, why.text)),
+                Ok(ended) => round.failures.push(ServerText { server, text: ended.printed() }),
+                Err(why) => round.failures.push(ServerText { server, text: why.text }),
             }
         }
         round
     }
 
     fn agrees(&self) -> bool {
-        self.answers.windows(2).all(|pair| pair[0].1 == pair[1].1)
+        self.answers.windows(2).all(|pair| pair[0].text == pair[1].text)
     }
 
     /// Returns the index of the first line in which some answers differ.
     fn first_difference(&self) -> usize {
-        let longest = self.answers.iter().map(|(_, text)| text.lines().count()).max().unwrap_or(0);
+        let longest =
+            self.answers.iter().map(|answer| answer.text.lines().count()).max().unwrap_or(0);
         let differs = |index: &usize| {
             let line = |text: &'_ str| text.lines().nth(*index).map(str::to_owned);
-            self.answers.windows(2).any(|pair| line(&pair[0].1) != line(&pair[1].1))
+            self.answers.windows(2).any(|pair| line(&pair[0].text) != line(&pair[1].text))
         };
         (0..longest).find(differs).unwrap_or(0)
     }
@@ -75,9 +91,10 @@ impl Round {
             None => format!("prints nothing{place}"),
         };
 
-        let answers = self.answers.iter().map(|(server, text)| (*server, quote(text)));
-        let all = answers.chain(self.failures.iter().cloned());
-        all.map(|(server, what)| format!("\n  on {}, it {what}", run.driver.name(server))).collect()
+        let line = |server, what: &str| format!("\n  on {}, it {what}", run.driver.name(server));
+        let answers = self.answers.iter().map(|answer| line(answer.server, &quote(&answer.text)));
+        let failures = self.failures.iter().map(|failure| line(failure.server, &failure.text));
+        answers.chain(failures).collect()
     }
 }
 
@@ -112,11 +129,11 @@ impl Run<'_> {
         sleep(self.workload.recovery_time.map_or(Duration::ZERO, |time| time.0)).await;
 
         let round = self.await_agreement(script).await;
-        let problem = match round.answers[..] {
+        let problem = match &round.answers[..] {
             [] | [_] => "must work on at least two servers",
             _ if !round.agrees() => "must print only what healthy servers share",
-            [(_, ref text), ..] if text.trim().is_empty() => "must print something",
-            [(_, ref text), ..] if self.digest_of_nobody(script).await.as_ref() == Some(text) => {
+            [first, ..] if first.text.trim().is_empty() => "must print something",
+            [first, ..] if self.digest_of_nobody(script).await.as_ref() == Some(&first.text) => {
                 "must print what $TRIBUNAL_SERVER has, and not the same for a host that is missing"
             }
             _ => return Ok(()),
@@ -147,7 +164,7 @@ impl Run<'_> {
 
             // A server that has differed must not pass by failing once.
             let limit = if has_differed { LAG_TIME } else { ANSWER_TIME };
-            if round.agrees() && round.failures.is_empty() || self.driver.now() >= began + limit {
+            if (round.agrees() && round.failures.is_empty()) || self.driver.now() >= began + limit {
                 return round;
             }
             sleep(pause).await;

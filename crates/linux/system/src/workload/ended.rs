@@ -1,4 +1,7 @@
 //! Runs one of a cluster's commands, and says how it has ended.
+//!
+//! An exit status alone does not show that a command has worked. So its result also has its output,
+//! whose [look](super::looks) can be compared with samples, and the replies that it has received.
 
 use super::Run;
 use super::looks::Look;
@@ -21,8 +24,10 @@ pub(super) struct Ended {
 }
 
 impl Ended {
+    /// Returns all that it has printed, with its standard error first.
     pub(super) fn text(&self) -> String {
-        String::from_utf8_lossy(&[&self.output.stderr[..], &self.output.stdout].join(&b'\n')).into()
+        let bytes = [&self.output.stderr[..], &self.output.stdout].join(&b'\n');
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Returns the look of all that it has printed.
@@ -67,10 +72,10 @@ impl Ended {
     /// Checks that neither its exit status nor a reply shows a failure.
     pub(super) fn check(&self) -> Result<(), Uncounted> {
         self.check_status()?;
-        self.replies
-            .problem
-            .as_ref()
-            .map_or(Ok(()), |problem| Err(Uncounted::failed(&problem.text)))
+        match &self.replies.problem {
+            Some(problem) => Err(Uncounted::failed(&problem.text)),
+            None => Ok(()),
+        }
     }
 }
 

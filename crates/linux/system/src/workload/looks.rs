@@ -44,7 +44,9 @@ fn split(text: &str) -> impl Iterator<Item = &str> {
     let mut start = 0;
     let ends = text.char_indices().filter(is_separator).chain([(text.len(), ' ')]);
     ends.map(move |(end, letter)| {
-        &text[std::mem::replace(&mut start, end + letter.len_utf8())..end]
+        let word = &text[start..end];
+        start = end + letter.len_utf8();
+        word
     })
 }
 

@@ -90,21 +90,23 @@ impl Replies {
             }
         }
 
-        // `curl` without `-L` exits with 0 when a follower sends it to the leader. An error is
-        // new here only if it has come before the end of its request.
-        let last = connections.last();
-        let response = last.and_then(|last| http::responses(&last.sent, &last.read).pop()?);
-        if let Some(response) = response.filter(|response| response.status >= 300) {
-            let text = format!("does not follow the redirect {}", response.status);
-            problems.push(match response.status {
-                ..400 => Problem::new("", text),
-                status => Problem::error("", &status.to_string()),
-            });
-        }
+        problems.extend(connections.last().and_then(check_last_response));
 
         // Any other problem makes it unknown what a "not found" is about.
         replies.problem = problems.into_iter().min_by_key(|problem| problem.not_found.is_some());
         replies
+    }
+}
+
+/// Returns the problem of the HTTP response with which a command ends, if that is no success.
+fn check_last_response(connection: &Transcript) -> Option<Problem> {
+    let status = http::responses(&connection.sent, &connection.read).pop()??.status;
+    match status {
+        ..300 => None,
+        // `curl` without `-L` exits with 0 when a follower sends it to the leader.
+        300..400 => Some(Problem::new("", format!("does not follow the redirect {status}"))),
+        // An error is new here only if it has come before the end of its request.
+        400.. => Some(Problem::error("", &status.to_string())),
     }
 }
 

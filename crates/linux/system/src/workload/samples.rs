@@ -7,6 +7,9 @@
 //!    update may differ from the first. An update is a success if a read shows it, and otherwise a
 //!    refusal.
 //! 4. Every server that has not shown a value yet is read again.
+//!
+//! An output's *look* is its words and numbers, as [`looks`](super::looks) compares them. Its
+//! *remarks* are what it has printed to standard error.
 
 use super::Run;
 use super::client::Client;
@@ -27,8 +30,9 @@ use tokio::time::sleep;
 const FIRST_NUMBER: u32 = 99_999;
 /// How long a cluster that is ready may still refuse every update.
 pub(super) const ELECTION_TIME: Duration = Duration::from_secs(30);
-/// The step by which the pauses between those attempts grow.
+/// The step by which the pauses between those attempts grow, and how often they do.
 const PAUSE_STEP: Duration = Duration::from_millis(200);
+const MAX_PAUSE_STEPS: u32 = 10;
 /// The pauses before the reads that wait for a server to show something, in seconds. An answer must
 /// last for all of them to mean a missing key, and not an election or a replica's lag.
 const READ_PAUSES: [u64; 5] = [0, 1, 2, 3, 4];
@@ -75,7 +79,7 @@ impl Known {
         let look = ended.look();
         // A refusal may name the leader, so its numbers count only if they alone set it apart.
         let is_refusal = self.refusals.matches(&look)
-            || self.refusals.has_words(&look) && !self.successes.has_words(&look);
+            || (self.refusals.has_words(&look) && !self.successes.has_words(&look));
 
         let cause = if is_refusal { Cause::Refused } else { Cause::Unfamiliar };
         Uncounted { text: format!("{}, {flaw}", ended.printed()), cause }
@@ -101,7 +105,7 @@ impl Samples {
 
         let look = ended.look();
         let successes = &self.update.successes;
-        if successes.matches(&look) || self.is_single && successes.has_words(&look) {
+        if successes.matches(&look) || (self.is_single && successes.has_words(&look)) {
             return Ok(());
         }
         Err(self.update.uncounted(ended, "unlike a success"))
@@ -176,7 +180,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
 
         let mut accepting = Vec::new();
         for server in self.servers.clone() {
-            accepting.extend(self.update(server).await.is_ok().then_some(server));
+            if self.update(server).await.is_ok() {
+                accepting.push(server);
+            }
         }
         sleep(CLOCK_TICK).await;
         for server in accepting {
@@ -223,6 +229,7 @@ impl<'a, 'b> Sampler<'a, 'b> {
                     && ended.replies.has_any
                     && ended.remarks().words.is_empty();
 
+                // A pattern needs two samples, and the last least often meet an election.
                 if round + 2 >= READ_PAUSES.len() {
                     looks.entry(server).or_default().extend(ended.look_if_missing());
                 }
@@ -251,7 +258,7 @@ impl<'a, 'b> Sampler<'a, 'b> {
                     let summary = "no server takes an update and shows it, even without faults";
                     return Err(format!("{summary}: on {name}, {why}"));
                 }
-                Err(_) => sleep(PAUSE_STEP * failures.min(10)).await,
+                Err(_) => sleep(PAUSE_STEP * failures.min(MAX_PAUSE_STEPS)).await,
             }
         }
     }
@@ -361,10 +368,14 @@ impl<'a, 'b> Sampler<'a, 'b> {
             }
         }
 
-        for (_, looks) in before.into_iter().filter(|(server, _)| self.showing.contains(server)) {
-            looks.into_iter().for_each(|look| self.samples.missing.add(look));
+        for (server, looks) in before {
+            if self.showing.contains(&server) {
+                looks.into_iter().for_each(|look| self.samples.missing.add(look));
+            }
         }
-        lasting.iter().for_each(|look| self.samples.missing.remove(look));
+        for look in &lasting {
+            self.samples.missing.remove(look);
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 //!
 //! The kernel does this for every connection, because a fault may later hit one that has long been
 //! open. So bodies are only counted, and another protocol is given up at its first bytes.
+//!
+//! A request's *title* is its method and its target, as in `GET /orders`.
 
 use super::{BodyLength, Frame, HEAD_END, MAX_HEAD, SWITCHING_PROTOCOLS, chunk_size, first_status};
 use crate::reader::find;
@@ -179,8 +181,14 @@ impl Conversation {
             && self.replies.is_between_messages();
         self.is_lost = self.follow_requests(bytes).is_err();
 
-        let opened = self.unanswered.front().filter(|_| was_idle && !self.is_lost);
-        opened.inspect(|title| self.title.clone_from(title)).is_some()
+        was_idle && !self.is_lost && self.open_oldest()
+    }
+
+    /// Makes the oldest unanswered request that of the last opened message, if there is one.
+    fn open_oldest(&mut self) -> bool {
+        let Some(title) = self.unanswered.front() else { return false };
+        self.title.clone_from(title);
+        true
     }
 
     fn follow_requests(&mut self, mut bytes: &[u8]) -> Result<(), Lost> {
@@ -219,8 +227,7 @@ impl Conversation {
 
         let is_final = first_status(bytes).is_none_or(|status| status >= 200);
         let is_first = self.replies.is_between_messages() && self.requests.is_between_messages();
-        let opened = self.unanswered.front().filter(|_| is_final && is_first);
-        let opens = opened.inspect(|title| self.title.clone_from(title)).is_some();
+        let opens = is_final && is_first && self.open_oldest();
 
         self.is_lost = self.follow_replies(bytes).is_err();
         opens
@@ -260,7 +267,7 @@ impl Conversation {
     pub fn awaits_reply(&self) -> bool {
         self.is_lost
             || self.requests.is_between_messages()
-            || self.expects_continue && !self.has_title
+            || (self.expects_continue && !self.has_title)
     }
 
     /// Returns the method and the target of the request to which the last opened message belongs.

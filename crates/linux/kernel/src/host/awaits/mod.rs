@@ -28,8 +28,9 @@ pub(super) struct Hit {
     pub(super) machine: Id,
     pub(super) thread: ThreadId,
     pub(super) at: u64,
-    /// The start and the end of that code.
-    pub(super) function: (usize, usize),
+    /// The address at which that code starts, and the one after its end.
+    pub(super) code_start: usize,
+    pub(super) code_end: usize,
     pub(super) stack: Stack,
     /// The offsets of its instructions up to its first call or its return, padded with zeros.
     pub(super) steps: [u32; MAX_STEPS],
@@ -117,7 +118,7 @@ impl Hit {
     /// Iterates over the return addresses above the drop code, innermost first.
     fn callers(&self) -> impl Iterator<Item = usize> {
         let stack = self.stack.iter().copied().take_while(|address| *address != 0);
-        stack.skip_while(|address| *address != self.function.0).skip(1)
+        stack.skip_while(|address| *address != self.code_start).skip(1)
     }
 }
 
@@ -147,10 +148,11 @@ impl<'a> Forest<'a> {
         for (index, hit) in hits.iter().enumerate() {
             nodes.push(Node { place: places.await_of(hit), awaited: Vec::new(), held: Vec::new() });
 
+            // Finds the earlier hit of this thread whose drop code contains a return address.
             let enclosing = |address: usize| {
                 let (_, &outer) =
                     latest.range((hit.thread, 0)..(hit.thread, address)).next_back()?;
-                (address <= hits[outer].function.1).then_some((outer, address))
+                (address <= hits[outer].code_end).then_some((outer, address))
             };
             if let Some((outer, address)) = hit.callers().find_map(enclosing) {
                 let Node { place, awaited, held } = &mut nodes[outer];
@@ -160,7 +162,7 @@ impl<'a> Forest<'a> {
             } else {
                 roots.push(index);
             }
-            latest.insert((hit.thread, hit.function.0), index);
+            latest.insert((hit.thread, hit.code_start), index);
         }
         Self { places, nodes, roots }
     }

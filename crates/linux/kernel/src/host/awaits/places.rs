@@ -3,6 +3,9 @@
 //! rustc gives drop code the right line numbers. But in an `async` block without variables, it
 //! pairs them with the file of `drop_in_place`. So the file is taken from the block's *home*: the
 //! function that polls it, whose symbol has the block's name.
+//!
+//! `resolve` takes a return address, and looks up the byte before it. So this module adds 1 to the
+//! address of an instruction that it wants the line of.
 
 use super::Hit;
 use crate::host::stacks::resolve;
@@ -30,6 +33,7 @@ struct Home {
     function: String,
 }
 
+/// Looks up lines, and caches the results, because reading debug information is slow.
 pub(super) struct Places<'a> {
     package: &'a Path,
     /// By the start of their drop code.
@@ -52,10 +56,10 @@ impl<'a> Places<'a> {
         };
 
         let suspended = hits.iter().filter(|hit| hit.state >= FIRST_SUSPENDED_STATE);
-        let mut starts = BTreeSet::from_iter(suspended.map(|hit| hit.function.0));
+        let mut starts = BTreeSet::from_iter(suspended.map(|hit| hit.code_start));
         starts.retain(|start| !places.at(start + 1).is_empty());
-        for (start, (name, poll)) in find_polls(&starts) {
-            let Some(Line { file, .. }) = places.outermost(poll + 1) else { continue };
+        for (start, Poll { name, address }) in find_polls(&starts) {
+            let Some(Line { file, .. }) = places.outermost(address + 1) else { continue };
             let function = name.rsplit("::").find(|part| !part.starts_with('{'));
             if let Some(function) = function.filter(|_| is_user_source(&file)) {
                 places.homes.insert(start, Home { file, function: function.to_owned() });
@@ -82,8 +86,8 @@ impl<'a> Places<'a> {
             return Some(line);
         }
 
-        let entry = self.outermost(hit.function.0 + 1)?;
-        let Home { file, .. } = self.homes.get(&hit.function.0)?;
+        let entry = self.outermost(hit.code_start + 1)?;
+        let Home { file, .. } = self.homes.get(&hit.code_start)?;
         (line.file == entry.file && line != entry).then(|| Line { file: file.clone(), ..line })
     }
 
@@ -100,7 +104,7 @@ impl<'a> Places<'a> {
             return None;
         }
 
-        let key = (hit.function.0, hit.state);
+        let key = (hit.code_start, hit.state);
         if !self.awaits.contains_key(&key) {
             let line = self.find_await(hit);
             self.awaits.insert(key, line);
@@ -109,11 +113,9 @@ impl<'a> Places<'a> {
     }
 
     fn find_await(&mut self, hit: &Hit) -> Option<Line> {
-        let steps = hit.steps.iter().take_while(|offset| **offset != 0);
-        let lines =
-            Vec::from_iter(steps.filter_map(|offset| {
-                self.in_drop_code(hit, hit.function.0 + *offset as usize + 1)
-            }));
+        let offsets = hit.steps.iter().take_while(|offset| **offset != 0);
+        let addresses = offsets.map(|offset| hit.code_start + *offset as usize + 1);
+        let lines = Vec::from_iter(addresses.filter_map(|address| self.in_drop_code(hit, address)));
 
         // A macro such as `select!` hides its awaits, and has its own line only here.
         if let Some(last) = lines.last() {
@@ -124,9 +126,9 @@ impl<'a> Places<'a> {
         }
 
         // If the awaited future needs no drop, the code goes straight to the end of a scope.
-        self.outermost(hit.function.0 + 1)?;
+        self.outermost(hit.code_start + 1)?;
         let declared =
-            suspension(hit.function.0, hit.state).map(|(file, number)| Line { file, number });
+            suspension(hit.code_start, hit.state).map(|(file, number)| Line { file, number });
         declared.filter(|line| is_user_source(&line.file)).or(lines.first().cloned())
     }
 
@@ -137,7 +139,7 @@ impl<'a> Places<'a> {
             self.at(address).iter().find(|line| is_user_source(&line.file)).cloned()
         })?;
 
-        let Some(home) = self.homes.get(&hit.function.0) else { return Some(line) };
+        let Some(home) = self.homes.get(&hit.code_start) else { return Some(line) };
         let call = format!("{}(", home.function);
         let offset = branch_offset(self.text_from(&line), &call);
         Some(Line { number: line.number + offset.unwrap_or(0) as u32, ..line })
@@ -155,13 +157,21 @@ fn branch_offset<'a>(lines: impl Iterator<Item = &'a str>, call: &str) -> Option
     lines.position(|line| line.split_once("=>").is_some_and(|(future, _)| future.contains(call)))
 }
 
-/// Returns the name and the polling function of each block whose drop code has one of these starts.
-fn find_polls(starts: &BTreeSet<usize>) -> BTreeMap<usize, (String, usize)> {
+/// The function that polls an `async` block.
+struct Poll {
+    /// The path of the block, such as `shop::serve::{{closure}}`.
+    name: String,
+    address: usize,
+}
+
+/// Returns the polling function of each block whose drop code has one of these starts.
+fn find_polls(starts: &BTreeSet<usize>) -> BTreeMap<usize, Poll> {
     let demangle = |name: &[u8]| format!("{:#}", backtrace::SymbolName::new(name));
     if starts.is_empty() {
         return BTreeMap::new();
     }
 
+    // The symbol of drop code is `drop_in_place<BLOCK>`.
     let mut names = BTreeMap::new();
     for_each_symbol(|Symbol { name, addresses, .. }| {
         if starts.contains(&addresses.start)
@@ -184,8 +194,8 @@ fn find_polls(starts: &BTreeSet<usize>) -> BTreeMap<usize, (String, usize)> {
     });
 
     let with_poll = |(start, name): (usize, String)| {
-        let poll = *functions.get(&name)?;
-        Some((start, (name, poll)))
+        let address = *functions.get(&name)?;
+        Some((start, Poll { name, address }))
     };
     names.into_iter().filter_map(with_poll).collect()
 }

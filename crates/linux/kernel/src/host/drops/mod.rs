@@ -20,6 +20,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// The instruction `int3`.
 const BREAKPOINT: u8 = 0xcc;
 const PAGE: usize = 4096;
+/// The tables are statics, so that recording allocates nothing. Further functions are not watched.
 const MAX_FUNCTIONS: usize = 16_384;
 /// Each hit takes about 0.2 ms. Later drops are not recorded.
 const MAX_HITS: usize = 16_384;
@@ -37,7 +38,7 @@ struct Function {
     first_byte: u8,
 }
 
-/// It starts as zeros, so the pages that are not used cost nothing.
+/// The watched functions and their hits. It starts as zeros, so unused pages cost nothing.
 struct Recording {
     /// In the order of their addresses.
     functions: [Function; MAX_FUNCTIONS],
@@ -53,7 +54,8 @@ static RECORDING: Mutex<Recording> = Mutex::new(Recording {
         machine: Id(0),
         thread: 0,
         at: 0,
-        function: (0, 0),
+        code_start: 0,
+        code_end: 0,
         stack: [0; MAX_FRAMES],
         steps: [0; MAX_STEPS],
         state: 0,
@@ -138,12 +140,9 @@ impl Recording {
         let start = first.start - first.start % PAGE;
         let access = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as usize;
         // SAFETY: the range is the executable's code, in a private map, and only gains a right.
-        match unsafe {
-            raw::syscall(libc::SYS_mprotect, [start, last.end - start, access, 0, 0, 0])
-        } {
-            0 => Ok(()),
-            _ => Err(Unwatched::Host),
-        }
+        let result =
+            unsafe { raw::syscall(libc::SYS_mprotect, [start, last.end - start, access, 0, 0, 0]) };
+        if result == 0 { Ok(()) } else { Err(Unwatched::Host) }
     }
 
     fn starting_at(&self, address: usize) -> Option<Function> {
@@ -191,6 +190,7 @@ impl fmt::Write for Name {
 /// Handles a breakpoint. Returns whether the thread is now stepped, or `None` if it is not ours.
 pub(super) fn on_breakpoint(inside: Option<&InKernel>, context: &mut ucontext_t) -> Option<bool> {
     let recording = &mut *recording();
+    // The trap comes after the breakpoint's one byte.
     let pointer = &mut context.uc_mcontext.gregs[REG_RIP as usize];
     let function = recording.starting_at(*pointer as usize - 1)?;
     *pointer -= 1;
@@ -206,7 +206,8 @@ pub(super) fn on_breakpoint(inside: Option<&InKernel>, context: &mut ucontext_t)
         machine: simulation.machine(),
         thread: current(),
         at: simulation.kernel.now,
-        function: (function.start, function.end),
+        code_start: function.start,
+        code_end: function.end,
         stack: stacks::capture(),
         steps: [0; MAX_STEPS],
         state: 0,
@@ -220,7 +221,8 @@ pub(super) fn on_breakpoint(inside: Option<&InKernel>, context: &mut ucontext_t)
 pub(super) fn on_step(context: &ucontext_t) -> Option<bool> {
     let mut followed = FOLLOWED.take()?;
     let recording = &mut *recording();
-    let (start, end) = recording.hits[followed.hit].function;
+    let Hit { code_start: start, code_end: end, .. } = recording.hits[followed.hit];
+    // The first instruction has run, so its breakpoint can return.
     if followed.steps == 0 {
         recording.starting_at(start)?.write(BREAKPOINT);
     }

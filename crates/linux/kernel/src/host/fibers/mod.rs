@@ -26,11 +26,14 @@ use std::sync::{Mutex, PoisonError};
 const FIRST_ID: usize = 1 << 23;
 /// The bit of `AT_HWCAP2` with which Linux allows `wrfsbase`.
 const HWCAP2_FSGSBASE: u64 = 1 << 1;
+/// The values of a selector with which calls reach the real kernel, and with which they trap.
+const ALLOW: u8 = 0;
+const TRAP: u8 = 1;
 
 static ARE_ON: AtomicBool = AtomicBool::new(false);
 /// The carrier's selector of Syscall User Dispatch. It equals the running fiber's own, except that
-/// it is 1 while glibc's calls are intercepted.
-static SELECTOR: AtomicU8 = AtomicU8::new(0);
+/// it is `TRAP` while glibc's calls are intercepted.
+static SELECTOR: AtomicU8 = AtomicU8::new(ALLOW);
 /// What glibc is doing, while its calls are intercepted.
 static INTERCEPTED: Mutex<Option<Intercepted>> = Mutex::new(None);
 /// While a fiber is being [visited](Fiber::visit): the address of the `Visit`.
@@ -109,9 +112,9 @@ fn set_intercepted(value: Option<Intercepted>) -> Option<Intercepted> {
 /// the fiber unless it has failed.
 pub(super) fn create<T>(thread: ThreadId, call: impl FnOnce() -> T) -> (T, Option<Fiber>) {
     set_intercepted(Some(Intercepted::Create(FIRST_ID + thread)));
-    select(1);
+    select(TRAP);
     let result = call();
-    select(0);
+    select(ALLOW);
 
     match set_intercepted(None) {
         Some(Intercepted::Created(fiber)) => (result, Some(fiber)),
@@ -126,7 +129,7 @@ pub(super) fn create<T>(thread: ThreadId, call: impl FnOnce() -> T) -> (T, Optio
 /// be as for [`switch`].
 pub(super) unsafe fn exit(own: Fiber, next: Fiber) {
     set_intercepted(Some(Intercepted::Exit { own, next }));
-    select(1);
+    select(TRAP);
 }
 
 /// Suspends the running fiber, and resumes `next`. Returns when another one switches back.
@@ -215,7 +218,7 @@ unsafe extern "C" fn begin() {
 /// # Safety
 /// The call must be sound on Linux, and `context` must be that of its trap.
 pub(super) unsafe fn intercept(context: &ucontext_t, number: i64, arguments: [usize; 6]) -> isize {
-    select(0);
+    select(ALLOW);
     let state = *INTERCEPTED.lock().unwrap_or_else(PoisonError::into_inner);
 
     let result = match (number, state) {
@@ -247,7 +250,7 @@ pub(super) unsafe fn intercept(context: &ucontext_t, number: i64, arguments: [us
         _ => unsafe { raw::syscall(number, arguments) },
     };
 
-    select(1);
+    select(TRAP);
     result
 }
 

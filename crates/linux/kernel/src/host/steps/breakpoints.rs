@@ -100,6 +100,7 @@ fn charge(simulation: &mut Locked, cost: u32) {
     }
 }
 
+/// Finds the executable's sites, and prepares their stubs and their handler.
 fn load() -> Option<Mutex<Code>> {
     let binary = Binary::open(&std::fs::File::open("/proc/self/exe").ok()?, Owner::Harness)?;
     let addresses = OWN_CODE.get()?.clone()?;
@@ -109,8 +110,8 @@ fn load() -> Option<Mutex<Code>> {
     // signal. `SA_NODEFER`, because the handler can hit breakpoints too.
     PREVIOUS.get_or_init(|| unsafe { raw::install(libc::SIGILL, on_invalid, libc::SA_NODEFER) });
     // SAFETY: `CODE` calls this once, and no breakpoint is set before that has returned.
-    unsafe { stubs::fill(addresses, part.sites()) }.then_some(())?;
-    Some(Mutex::new(Code::new(vec![part])))
+    let is_filled = unsafe { stubs::fill(addresses, part.sites()) };
+    is_filled.then(|| Mutex::new(Code::new(vec![part])))
 }
 
 /// Handles `SIGILL`. Until it has set `IS_HANDLING`, it must use no atomic.
@@ -134,10 +135,12 @@ unsafe extern "C" fn on_invalid(_: c_int, _: *mut siginfo_t, context: *mut c_voi
     IS_HANDLING.set(true);
     let errno = raw::errno();
     match (stub, PENDING.take().map(ManuallyDrop::into_inner)) {
+        // The thread stands before a site.
         (Some(stub), _) => {
             let next = before_site(inside.lock(), context);
             jump(context, next.unwrap_or(stub));
         }
+        // It has run the instruction of a site after which it must stop.
         (None, Some(Pending { trap, next, preemption })) if trap == address => {
             jump(context, next as usize);
             let mut simulation = inside.lock();
@@ -199,7 +202,8 @@ fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
 
     let preemption = simulation.kernel.pass_site(current())?;
     // SAFETY: this thread is the running one, and the handler returns to the stub.
-    let (stub, trap) = unsafe { stubs::stop_after(&site) };
-    PENDING.set(Some(ManuallyDrop::new(Pending { trap, next: site.end(), preemption })));
-    Some(stub)
+    let stub = unsafe { stubs::stop_after(&site) };
+    let pending = Pending { trap: stub.breakpoint, next: site.end(), preemption };
+    PENDING.set(Some(ManuallyDrop::new(pending)));
+    Some(stub.start)
 }

@@ -18,9 +18,11 @@ const JUMP_LEN: usize = 5;
 
 const PAGE: usize = 4096;
 const MAX_SITES: usize = 65_536;
+/// It holds an instruction of up to 15 bytes, and a jump.
 type Stub = [u8; 32];
 
-/// It is a static so that it lies within 2 GiB of the code and its data, as their distances must.
+/// The stubs and their sites. They are a static, so that they lie within 2 GiB of the code and its
+/// data, as the distances in instructions must.
 #[repr(C, align(4096))]
 struct Table {
     stubs: [Stub; MAX_SITES],
@@ -119,16 +121,22 @@ pub(super) fn stub_for(address: usize) -> Option<usize> {
     Some(TABLE.0.get().expose_provenance() + index * size_of::<Stub>())
 }
 
-/// Returns the address of a stub that ends with a breakpoint, and the address of that.
+/// A stub that ends with a breakpoint, in place of its jump.
+pub(super) struct StoppingStub {
+    pub(super) start: usize,
+    pub(super) breakpoint: usize,
+}
+
+/// Writes a stub through which a thread stops after a site's instruction.
 ///
 /// # Safety
 /// Only the running thread of the simulation may call this, and it must run the stub at once.
-pub(super) unsafe fn stop_after(site: &Site) -> (usize, usize) {
+pub(super) unsafe fn stop_after(site: &Site) -> StoppingStub {
     // SAFETY: the previous caller has run its stub, and no other thread uses this field.
     let stub = unsafe { &mut (*TABLE.0.get()).stopping[0] };
     let len = copy_instruction(site, stub);
     stub[len] = INVALID;
 
     let start = stub.as_ptr().expose_provenance();
-    (start, start + len)
+    StoppingStub { start, breakpoint: start + len }
 }

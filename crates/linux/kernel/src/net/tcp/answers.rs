@@ -3,7 +3,8 @@
 //! This is one of the ways in which `breaks` ends a connection: the server sees it close, and the
 //! caller reads a status first. The proxy takes all that the caller still sends, because a reset
 //! would hide that status. An error may *repeat* for the caller's next attempts, to outlast the
-//! retries of its library.
+//! retries of its library. A send *opens* a message if it is the first on which its receiver could
+//! act.
 
 use super::State;
 use super::output::{Content, Flow, Segment};
@@ -42,6 +43,7 @@ struct Repeat {
     fault: ConnectionFault,
     caller: Id,
     server: Id,
+    /// The method and the target of the request.
     title: String,
     began_at: u64,
     /// When the caller is taken to have given up.
@@ -132,12 +134,11 @@ impl Kernel {
             return false;
         };
         let socket = &self.net.tcp[id];
-        match socket.flow.is_some_and(|flow| flow.initiator) {
-            true => {
-                matches!(other.state, State::SynReceived | State::Established)
-                    && other.unsent() == 0
-            }
-            false => socket.unsent() == len,
+        let is_request = socket.flow.is_some_and(|flow| flow.initiator);
+        if is_request {
+            matches!(other.state, State::SynReceived | State::Established) && other.unsent() == 0
+        } else {
+            socket.unsent() == len
         }
     }
 
@@ -156,6 +157,8 @@ impl Kernel {
         };
         let index = http.repeats.iter().position(is_due)?;
         let repeat = &mut http.repeats[index];
+
+        // The next attempt may take as long as all before it.
         let so_far = self.now - repeat.began_at;
         repeat.ends_at = repeat.began_at + (2 * so_far + RETRY_GAP).min(LONGEST_REPEAT);
 
@@ -177,6 +180,7 @@ impl Kernel {
         let [caller, server] = [calling, serving].map(|end| self.net.tcp[end].common.machine);
         let Some(flow) = self.net.tcp[calling].flow else { return };
 
+        // The server sees the caller close, after the bytes that it has got already.
         let [requested, replied] = [calling, serving].map(|end| self.net.tcp[end].sender.next);
         let content = Content::Data { sequence: requested, bytes: Vec::new(), fin: true };
         self.transmit(caller, Segment { flow, acknowledged: replied, window_end: 0, content });

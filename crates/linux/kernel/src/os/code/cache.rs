@@ -58,7 +58,8 @@ pub(super) fn get_or_make(
     bytes: &[u8],
     make: impl FnOnce() -> Vec<u8>,
 ) -> Option<&'static [u8]> {
-    let (shared, key) = (Shared(address()?), key(file, bytes)?);
+    let shared = Shared(address()?);
+    let key = key(file, bytes)?;
     if shared.find(key).is_none() {
         in_helper(|| shared.add(key, &make()));
     }
@@ -73,6 +74,7 @@ fn key(file: &File, bytes: &[u8]) -> Option<u64> {
         0 => hash_bytes(status.len(), bytes),
         _ => identity.into_iter().fold(status.len(), mix),
     };
+    // The key 0 marks an entry that is not complete.
     Some(hash | 1)
 }
 
@@ -96,6 +98,7 @@ fn in_helper(work: impl FnOnce()) {
     }
 }
 
+/// The address of the shared memory.
 #[derive(Clone, Copy)]
 struct Shared(usize);
 

@@ -99,8 +99,14 @@ pub(crate) struct Binary {
     owner: Owner,
     table: Table,
     unwinding: Tables<'static>,
-    /// Each segment's offsets in the file, and its address.
-    segments: Vec<(Range<u64>, u64)>,
+    segments: Vec<Segment>,
+}
+
+/// A part of a binary that is mapped as a whole.
+struct Segment {
+    /// Its position in the file.
+    offset: u64,
+    address: u64,
 }
 
 impl Binary {
@@ -108,12 +114,14 @@ impl Binary {
     pub(crate) fn open(file: &File, owner: Owner) -> Option<Self> {
         let bytes = map_forever(file).ok()?;
         let elf = Elf::parse(bytes).ok()?;
-        (elf.architecture() == object::Architecture::X86_64).then_some(())?;
+        if elf.architecture() != object::Architecture::X86_64 {
+            return None;
+        }
 
         let table = cache::get_or_make(file, bytes, || scan::scan(&elf, bytes, owner))?;
         let segments = elf.segments().map(|segment| {
-            let (start, len) = segment.file_range();
-            (start..start.saturating_add(len), segment.address())
+            let (offset, _len) = segment.file_range();
+            Segment { offset, address: segment.address() }
         });
         Some(Self {
             bytes,
@@ -144,9 +152,8 @@ impl Mapped {
     pub(crate) fn new(binary: Arc<Binary>, addresses: Range<u64>, offset: u64) -> Option<Self> {
         // Segments can share a page, and then the code is the last one to begin in it.
         const PAGE: u64 = 4096;
-        let (offsets, address) =
-            binary.segments.iter().rfind(|(own, _)| own.start / PAGE * PAGE <= offset)?;
-        let first = address.wrapping_add(offset).wrapping_sub(offsets.start);
+        let segment = binary.segments.iter().rfind(|own| own.offset / PAGE * PAGE <= offset)?;
+        let first = segment.address.wrapping_add(offset).wrapping_sub(segment.offset);
         let bias = addresses.start.wrapping_sub(first);
         Some(Self::with_bias(binary, addresses, bias))
     }
@@ -162,7 +169,9 @@ impl Mapped {
     }
 
     pub(crate) fn site_at(&self, address: u64) -> Option<Site> {
-        self.addresses.contains(&address).then_some(())?;
+        if !self.addresses.contains(&address) {
+            return None;
+        }
         Some(self.binary.table.site_at(address.wrapping_sub(self.bias))?.moved(self.bias))
     }
 }
@@ -216,14 +225,20 @@ impl Code {
         // Go has no tables to unwind by, so its locks must stand for their callers.
         let innermost = self.position(frame.ip)?;
         let stands_alone = innermost.layout.is_none();
-        let (mut tested, mut path) = (stands_alone.then(|| (innermost.function.clone(), 0)), 0);
+        let mut tested = stands_alone.then(|| innermost.function.clone());
+        let mut tested_depth = 0;
+
+        let mut path = 0;
         for depth in 0..MAX_FRAMES {
             path = mix(path, frame.ip);
             let Some(Position { function, role, layout }) = self.position(frame.ip) else { break };
             match (&tested, role) {
                 (None, Role::Trusted) => return None,
-                (None, Role::Tested) => tested = Some((function.clone(), depth)),
-                (Some((_, first)), _) if depth == first + CALLERS => break,
+                (None, Role::Tested) => {
+                    tested = Some(function.clone());
+                    tested_depth = depth;
+                }
+                (Some(_), _) if depth == tested_depth + CALLERS => break,
                 _ => {}
             }
 
@@ -234,7 +249,7 @@ impl Code {
 
         let instruction = x86::decode(site.code(), site.address);
         let word = x86::operands(&instruction, registers, 0).next()?;
-        Some(Hit { function: tested?.0, access: site.access, path, word })
+        Some(Hit { function: tested?, access: site.access, path, word })
     }
 
     fn position(&mut self, address: u64) -> Option<&Position> {
@@ -243,11 +258,9 @@ impl Code {
                 self.parts.iter().find(|part| part.addresses.contains(&address))?;
             let address = address.wrapping_sub(*bias);
             let function = binary.table.function_at(address)?.name(binary.bytes);
+            let is_c_library = binary.table.is_c_library();
             Some(Position {
-                role: match binary.table.is_c_library() {
-                    true => Role::Library,
-                    false => binary.owner.role(&function),
-                },
+                role: if is_c_library { Role::Library } else { binary.owner.role(&function) },
                 function: function.into(),
                 layout: binary.unwinding.layout(address),
             })

@@ -67,6 +67,7 @@ fn functions(elf: &Elf<'_>, file: &[u8]) -> Vec<Function> {
     });
     let mut functions = Vec::from_iter(named);
 
+    // A stripped binary still has its tables for unwinding.
     if elf.symbols().next().is_none() {
         let unnamed = Tables::of(elf).functions().into_iter();
         functions.extend(unnamed.map(|own| Function {
@@ -94,6 +95,7 @@ fn jump_target(instruction: &Instruction) -> Option<u64> {
     is_jump.then(|| instruction.near_branch_target())
 }
 
+/// Returns the sites in the code of one function.
 fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
     let named = NAMED_ACCESSES.iter().find(|(part, _)| contains(symbol, part));
     let named = named.map(|(_, access)| *access);
@@ -128,11 +130,19 @@ fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
 /// Returns `false` if some code has no byte that could be a `lock` or an `xchg`. That is much
 /// faster than decoding it.
 fn may_be_atomic(code: &[u8]) -> bool {
+    const LOCK: u8 = 0xf0;
+    const XCHG_BYTE: u8 = 0x86;
+    const XCHG: u8 = 0x87;
+    /// A ModRM byte from this value on names two registers, and no memory.
+    const TWO_REGISTERS: u8 = 0xc0;
+    /// After this byte, the opcodes of `xchg` are those of conditional jumps.
     const ESCAPE: u8 = 0x0f;
+
     let mut previous = 0;
     code.windows(2).any(|pair| {
         let before = std::mem::replace(&mut previous, pair[0]);
-        pair[0] == 0xf0 || matches!(pair, [0x86 | 0x87, ..0xc0]) && before != ESCAPE
+        let is_exchange = matches!(pair, [XCHG_BYTE | XCHG, ..TWO_REGISTERS]) && before != ESCAPE;
+        pair[0] == LOCK || is_exchange
     })
 }
 
@@ -151,6 +161,7 @@ fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
         return Some(named.unwrap_or(Access::Update));
     }
 
+    // The function also moves its arguments and locals, which are on the stack.
     let is_pointer = ![Register::RSP, Register::RBP, Register::RIP].contains(&base)
         && instruction.memory_index() == Register::None
         && instruction.memory_displacement64() == 0;
@@ -159,6 +170,7 @@ fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
     named.filter(|named| *named == access && is_move && is_pointer)
 }
 
+/// Returns where an instruction has its distance to an operand, if that is relative to `rip`.
 fn relative_at(bytes: &[u8]) -> Option<u8> {
     let mut decoder = Decoder::new(64, bytes, DecoderOptions::NONE);
     let instruction = decoder.decode();

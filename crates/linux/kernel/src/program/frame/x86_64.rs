@@ -18,7 +18,9 @@ const VECTORS: usize = INFO + Info::FULL_SIZE;
 /// The number of bytes of vector registers that go into the frame: the part that `fxsave` covers.
 /// The rest is kept outside the frame, because its size depends on the processor.
 const VECTORS_LEN: usize = 464;
-const FRAME_LEN: usize = VECTORS + 512;
+/// The whole area of `fxsave`. Linux describes the rest in its last bytes.
+const FXSAVE_LEN: usize = 512;
+const FRAME_LEN: usize = VECTORS + FXSAVE_LEN;
 
 /// The bytes below the stack pointer that a function may use.
 pub(super) const RED_ZONE: usize = 128;
@@ -28,8 +30,9 @@ fn read_vectors(memory: &dyn Memory, address: Addr) -> Result<Vec<u8>, Errno> {
     const XSAVE_MAGIC: u32 = 0x4650_5853;
     const MAX_LEN: usize = 16 << 10;
     let is_extended = memory.get::<u32>(address.offset(VECTORS_LEN))? == XSAVE_MAGIC;
-    let len = if is_extended { memory.get::<u32>(address.offset(VECTORS_LEN + 4))? } else { 512 };
-    let mut bytes = vec![0; (len as usize).clamp(512, MAX_LEN)];
+    let len = if is_extended { memory.get::<u32>(address.offset(VECTORS_LEN + 4))? } else { 0 };
+
+    let mut bytes = vec![0; (len as usize).clamp(FXSAVE_LEN, MAX_LEN)];
     memory.read(address, &mut bytes)?;
     Ok(bytes)
 }
@@ -38,8 +41,10 @@ fn read_vectors(memory: &dyn Memory, address: Addr) -> Result<Vec<u8>, Errno> {
 fn reset_floating_point(memory: &dyn Memory, vectors: Addr) -> Result<(), Errno> {
     const X87_CONTROL_STATUS_TAGS: [u8; 5] = [0x7f, 0x03, 0, 0, 0];
     const MXCSR_OFFSET: usize = 24;
+    const DEFAULT_MXCSR: u32 = 0x1f80;
+
     memory.put(vectors, &X87_CONTROL_STATUS_TAGS)?;
-    memory.put(vectors.offset(MXCSR_OFFSET), &0x1f80_u32)
+    memory.put(vectors.offset(MXCSR_OFFSET), &DEFAULT_MXCSR)
 }
 
 /// Writes a frame, and points the thread at its handler.
@@ -69,7 +74,9 @@ pub(super) fn push(task: &mut Task, memory: &dyn Memory, entry: &Entry) -> Resul
     reset_floating_point(memory, registers.address(Vectors))?;
     let arguments = [info.signal as usize, start + INFO, start + CONTEXT];
     [registers[Rdi], registers[Rsi], registers[Rdx]] = arguments.map(|word| word as u64);
-    (registers[Rip], registers[Rsp], registers[Rax]) = (action.handler as u64, start as u64, 0);
+    registers[Rip] = action.handler as u64;
+    registers[Rsp] = start as u64;
+    registers[Rax] = 0;
     registers[Flags] &= !DIRECTION_AND_TRAP_FLAGS;
     Ok(())
 }

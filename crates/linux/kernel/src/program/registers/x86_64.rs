@@ -49,13 +49,15 @@ impl Registers {
     pub(super) fn at_entry(loader: &Context, entry: usize, stack: usize) -> Self {
         let mut registers = Self::default();
         registers[Register::Vectors] = Self(*loader)[Register::Vectors];
-        (registers[Register::Rip], registers[Register::Rsp]) = (entry as u64, stack as u64);
+        registers[Register::Rip] = entry as u64;
+        registers[Register::Rsp] = stack as u64;
         registers
     }
 
     /// Returns the initial registers of a child that this thread creates with `clone`.
     pub(super) fn of_child(mut self, child: &Context, stack: Addr) -> Self {
-        (self[Register::Rax], self[Register::Vectors]) = (0, Self(*child)[Register::Vectors]);
+        self[Register::Rax] = 0;
+        self[Register::Vectors] = Self(*child)[Register::Vectors];
         if !stack.is_null() {
             self[Register::Rsp] = stack.0 as u64;
         }
@@ -110,7 +112,10 @@ impl Registers {
 
     /// Carries out that instruction.
     pub(crate) fn finish_counter_read(&mut self, read: CounterRead, ticks: u64) {
-        (self[Register::Rax], self[Register::Rdx]) = (ticks & 0xffff_ffff, ticks >> 32);
+        self[Register::Rax] = ticks & 0xffff_ffff;
+        self[Register::Rdx] = ticks >> 32;
+
+        // Skip the instruction. `rdtscp` also returns the number of the core.
         match read {
             CounterRead::Rdtsc => self[Register::Rip] += 2,
             CounterRead::Rdtscp => {

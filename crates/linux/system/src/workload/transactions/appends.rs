@@ -17,6 +17,7 @@ pub(in crate::workload) struct Append {
 }
 
 /// Returns the steps of one kind in a transaction's value, each as its key and its argument.
+/// The history has a step as `["append", KEY, VALUE]` or `["r", KEY, LIST]`.
 fn steps<'a>(value: &'a Value, kind: &'a str) -> impl Iterator<Item = (u64, &'a Value)> {
     let steps = value.as_array().into_iter().flatten().filter(move |step| step[0] == kind);
     steps.filter_map(|step| Some((step[1].as_u64()?, &step[2])))
@@ -33,8 +34,11 @@ pub(in crate::workload) fn lacking(history: &History) -> Vec<Append> {
     let mut lacking = Vec::new();
     for entry in earlier.iter().filter(|entry| entry.fields["type"] == "ok") {
         for (key, value) in steps(&entry.fields["value"], "append") {
-            let value = value.as_u64().filter(|_| is_missing(&key, value));
-            lacking.extend(value.map(|value| Append { key, value, call: entry.call }));
+            if is_missing(&key, value)
+                && let Some(value) = value.as_u64()
+            {
+                lacking.push(Append { key, value, call: entry.call });
+            }
         }
     }
     lacking

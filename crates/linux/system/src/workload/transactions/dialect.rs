@@ -40,7 +40,7 @@ pub(in crate::workload) struct Dialect {
 impl Dialect {
     /// Takes the samples. An error says what the file must change.
     pub(in crate::workload) async fn learn(run: &Run<'_>) -> Result<Self, String> {
-        let (server, key, ended) = first_commit(run).await?;
+        let FirstCommit { server, key, ended } = first_commit(run).await?;
 
         let outputs = sql::outputs_of_reads(&String::from_utf8_lossy(&ended.output.stdout));
         let Some([missing, _]) = outputs.and_then(|outputs| <[_; 2]>::try_from(outputs).ok())
@@ -99,6 +99,7 @@ impl Dialect {
         outputs.iter().map(parse).collect()
     }
 
+    /// Checks that a second transaction reads what the first has appended.
     async fn check_commit(
         &self,
         run: &Run<'_>,
@@ -127,8 +128,16 @@ impl Dialect {
     }
 }
 
-/// Repeats the first transaction until a server accepts it. Returns that server, and the key.
-async fn first_commit(run: &Run<'_>) -> Result<(NodeId, u64, Ended), String> {
+/// The first transaction that has committed.
+struct FirstCommit {
+    server: NodeId,
+    /// The list to which it has appended.
+    key: u64,
+    ended: Ended,
+}
+
+/// Repeats the first transaction until a server accepts it.
+async fn first_commit(run: &Run<'_>) -> Result<FirstCommit, String> {
     let deadline = run.driver.now() + ELECTION_TIME;
     let mut key = FIRST_KEY;
 
@@ -143,7 +152,7 @@ async fn first_commit(run: &Run<'_>) -> Result<(NodeId, u64, Ended), String> {
             let sql = Sql::of(run.transactions(), &Plan::of(steps));
             let ended = run.execute_sql(None, server, &sql).await;
             match ended.and_then(|ended| ended.check().map(|()| ended)) {
-                Ok(ended) => return Ok((server, key, ended)),
+                Ok(ended) => return Ok(FirstCommit { server, key, ended }),
                 Err(why) => {
                     failures += &format!("\n  on {}, `run` {}", run.driver.name(server), why.text)
                 }

@@ -34,6 +34,7 @@ pub(super) fn try_queue(call: &mut Call<'_>, request: Request) -> bool {
     true
 }
 
+/// Returns the work for a request, or `None` if it needs no worker.
 fn plan(call: &mut Call<'_>, Request { iocb, file, .. }: &Request) -> Option<Work> {
     match iocb.opcode {
         POLL if polled_events(call, *file, iocb) == 0 => Some(Work::Poll { is_cancelled: false }),
@@ -75,7 +76,9 @@ fn plan_write(call: &mut Call<'_>, transfer: &Transfer) -> Option<DirectWrite> {
 
 /// Draws the delay of the current request, by its thread, its call and its place in that call.
 fn draw_queue_time(call: &Call<'_>) -> u64 {
+    /// Keeps this draw apart from the machine's others.
     const QUEUE_TIME: u64 = u64::MAX - 1;
+
     let key = mix(call.kernel.machines[call.here.0].key(call.kernel.config.seed), QUEUE_TIME);
     let key = mix(key, call.progress.submission.submitted as u64);
     let thread = &call.kernel.scheduler.threads[call.thread];
@@ -112,6 +115,7 @@ impl Kernel {
     }
 }
 
+/// Makes one attempt at the work. It is repeated each time that the worker has blocked.
 fn run(call: &mut Call<'_>, request: &Request, work: &Work) -> SysResult {
     match work {
         Work::Sync(target) => {
