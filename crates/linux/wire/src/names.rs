@@ -2,8 +2,8 @@
 //! headers and fields in a journey.
 //!
 //! Some words are *ambiguous*. The variable `STRIPE_KEY` is a secret, but in a message `key=a` or
-//! `token=7` is usually an idempotency key or a fencing token, which a trace must show. So each of the
-//! three has its own rule, and all of them include [`is_credential`].
+//! `token=7` is usually an idempotency key or a fencing token, which a trace must show. So each
+//! of the three has its own rule, and all of them include [`is_credential`].
 
 /// Words that name a credential anywhere in a name.
 const PARTS: [&str; 6] = ["PASSW", "PASSPHRASE", "SECRET", "CREDENTIAL", "_PASS_", "PWD"];

@@ -5,6 +5,9 @@ use super::terse::terse;
 use world::TraceEvent;
 use world::parts::Tag;
 
+// A line of a trace must fit its column, including the mark of a cut.
+pub use history::clip::fit as clip;
+
 /// Returns whether a run has a node that is a program.
 pub fn has_programs(events: &[TraceEvent]) -> bool {
     events.iter().any(|event| event.tag() == Some(Tag::Program))
@@ -62,14 +65,4 @@ pub fn time(nanos: u64) -> String {
         micros if micros % 1000 == 0 => format!("{} ms", micros / 1000),
         micros => format!("{}.{} ms", micros / 1000, micros % 1000 / 100),
     }
-}
-
-/// Cuts a text to a width, visibly.
-pub fn clip(text: &str, width: usize) -> String {
-    if text.chars().count() <= width {
-        return text.to_owned();
-    }
-    let mut short: String = text.chars().take(width - 1).collect();
-    short.push('…');
-    short
 }
