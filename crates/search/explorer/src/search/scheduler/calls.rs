@@ -1,14 +1,11 @@
 //! The scheduler's decisions about calls: when each starts, from which client and to which node.
 
-use super::Scheduler;
+use super::{Scheduler, odds};
 use crate::case::erased::AnyCase;
 use crate::search::space::Space;
 use node::NodeId;
 use world::parts::Control;
 use world::{FaultKind, Kind};
-
-/// The number of calls reserved for after the heal, to observe the final state.
-const PROBES: usize = 2;
 
 /// The scheduler's state for the calls of a run.
 pub(super) struct Calls {
@@ -26,7 +23,9 @@ impl Calls {
     pub(super) fn new(space: &Space<'_>, case: &AnyCase) -> Self {
         let clients: Vec<u16> = (0..case.clients.count).collect();
         let entries = clients.iter().map(|client| space.scenario.entries(&case.nodes, *client));
-        let probes = PROBES.min(case.calls.len() / 2);
+
+        // At least half of the calls come before the heal.
+        let probes = odds::PROBES.min(case.calls.len() / 2);
         let left = case.calls.len() - probes;
         Self { entries: entries.collect(), clients, left, probes: Some(probes) }
     }
@@ -41,8 +40,9 @@ impl Calls {
         self.probes.is_none() && self.has_more()
     }
 
+    /// Drops the calls that have not started by the heal, except those reserved for after it.
     pub(super) fn keep_only_probes(&mut self) {
-        self.left = self.probes.take().unwrap_or(0);
+        self.left = self.probes.take().expect("a run heals only once");
     }
 
     /// Returns the clients that have a call in progress, starting with the one that has waited
@@ -79,9 +79,13 @@ impl Scheduler {
         if !self.calls.has_more() {
             return false;
         }
-        let focus = self.focus.filter(|_| self.chance(24));
+
+        let focus = self.focus.filter(|_| self.chance(odds::CALL_FOCUS));
         let hub = self.chance(self.style.to_leader).then_some(self.hub);
         let target = target.or(focus).or(hub);
+
+        // Each idle client proposes a node. One that can reach its node is best, and then one
+        // whose node is the target.
         let count = self.calls.clients.len();
         let first = self.rng.below(count as u64) as usize;
         let idle = (first..count).chain(0..first).filter(|client| !run.is_calling(*client as u16));
@@ -95,6 +99,7 @@ impl Scheduler {
             (run.is_up(to) && !is_cut_off, Some(to) == target)
         });
         let Some((client, to)) = best else { return false };
+
         run.call(client, to, at);
         self.calls.left -= 1;
         self.calls.clients.retain(|other| *other != client);

@@ -2,6 +2,8 @@
 //! ones arrive.
 
 use super::Scheduler;
+use super::nodes::Selection;
+use super::odds::{self, NEVER};
 use super::style::{Batch, Omit};
 use crate::case::erased::AnyCase;
 use crate::generate::MAX_DELAY;
@@ -9,8 +11,9 @@ use node::{NodeId, mix};
 use world::parts::{Arrival, Control, nanos};
 use world::{FaultKind, Origin, Profile};
 
-/// The number of held messages at which the scheduler stops making duplicates.
-const MOST_HELD: usize = 48;
+/// How much less than the longest delay a message is held, in nanoseconds. A release may be
+/// postponed to avoid a tie.
+const HOLD_MARGIN: u64 = 100_000;
 
 /// The time by which `echo` delivers old messages ahead of a new one, in nanoseconds.
 const ECHO_LEAD: u64 = 200;
@@ -49,18 +52,18 @@ pub(super) struct Messages {
     longest: u64,
     /// The time of the latest release.
     released_at: u64,
-    /// For each node: a bit set of the receivers that miss its last broadcast, and the time until
-    /// which they miss its messages.
-    missing: Vec<(u64, u64)>,
+    /// For each node, the receivers that miss its last broadcast.
+    missing: Vec<Selection>,
 }
 
 impl Messages {
     pub(super) fn new(case: &AnyCase, key: u64) -> Self {
         let is_stream = case.network.profile == Profile::Stream;
-        let missing = vec![(0, 0); case.nodes.len()];
-        // Keep the total delay below `MAX_DELAY`. Leave a margin, because a duplicate's delay
-        // includes its latency, and because a release may be postponed to avoid a tie.
-        let longest = nanos(MAX_DELAY.saturating_sub(case.network.slowest)).saturating_sub(100_000);
+        let missing = vec![Selection::default(); case.nodes.len()];
+
+        // Keep the total delay below `MAX_DELAY`. A duplicate's delay includes its latency.
+        let longest =
+            nanos(MAX_DELAY.saturating_sub(case.network.slowest)).saturating_sub(HOLD_MARGIN);
         Self { key, is_stream, held: Vec::new(), longest, released_at: 0, missing }
     }
 
@@ -144,14 +147,21 @@ impl Scheduler {
         let is_spared = self.style.one_at_a_time && self.messages.originals().next().is_some();
         let mut missing = 0;
         if !is_spared && self.chance(affected) {
-            for _ in 0..if self.chance(stalled) { sends } else { sends / 2 } {
+            // A node can be picked twice, so even a stalled broadcast may reach some.
+            let picks = if self.chance(stalled) { sends } else { sends / 2 };
+            for _ in 0..picks {
                 missing |= 1 << self.other_than(sender).0;
             }
             if self.chance(self.style.restart_receiver) {
-                self.faults.restart_next(!(missing | 1 << sender.0), now + 2 * self.times.hop);
+                let receivers = !(missing | (1 << sender.0));
+                let until = now + self.times.hops(odds::RECEIVER_RESTART_HOPS);
+                self.faults.restart_next(Selection { nodes: receivers, until });
             }
         }
-        self.messages.missing[sender.index()] = (missing, now + self.times.hop + self.times.sync);
+
+        // The sends may have to wait for a sync.
+        let until = now + self.times.sync + self.times.hop;
+        self.messages.missing[sender.index()] = Selection { nodes: missing, until };
     }
 
     /// If the next event, due at `at`, is a message's arrival, decides whether to deliver, hold,
@@ -164,6 +174,7 @@ impl Scheduler {
         if self.healed_at.is_some() {
             return false;
         }
+
         let is_internal = message.from.max(message.to).0 < self.nodes;
         if is_internal && self.faults.holds(message, at) {
             self.messages.hold(message, Cause::Outage, at, run);
@@ -172,6 +183,7 @@ impl Scheduler {
         if self.echo(message, at, run) {
             return true;
         }
+
         if (is_internal || self.style.clients) && self.omits(message, at) {
             if self.allowed.has(FaultKind::Loss) && self.chance(self.style.loss) {
                 run.lose();
@@ -182,46 +194,47 @@ impl Scheduler {
                 return true;
             }
         }
+
         if self.duplicates(message) {
             self.messages.hold(message, Cause::Duplicate, at, run);
         }
         false
     }
 
+    /// Returns whether the style's rule holds back or loses a message.
     fn omits(&mut self, Arrival { from, to, variant, .. }: Arrival, at: u64) -> bool {
         match self.style.omit {
             Omit::Nothing => false,
-            Omit::Rounds { .. } => match self.messages.missing.get(from.index()) {
-                Some(&(missing, until)) => {
-                    at <= until && to.0 < self.nodes && missing >> to.0 & 1 == 1
-                }
-                None => false,
-            },
+            Omit::Rounds { .. } => {
+                let missing = self.messages.missing.get(from.index());
+                to.0 < self.nodes && missing.is_some_and(|missing| missing.contains(to, at))
+            }
             Omit::Types { affected, each } => {
-                mix(self.messages.key, variant) % 64 < affected && self.chance(each)
+                affected.selects(mix(self.messages.key, variant)) && self.chance(each)
             }
         }
     }
 
+    /// Returns whether a message gets a duplicate, which is held for later.
     fn duplicates(&self, Arrival { to, origin, can_duplicate, .. }: Arrival) -> bool {
         let Messages { key, is_stream, held, .. } = &self.messages;
         matches!(origin, Origin::Call(_))
-            && mix(*key, origin.code()) % 64 < self.style.copies
+            && self.style.copies.selects(mix(*key, origin.code()))
             && to.0 < self.nodes
             && can_duplicate
             && !is_stream
-            && held.len() < MOST_HELD
+            && held.len() < odds::MAX_HELD
             && self.allowed.has(FaultKind::Duplicate)
     }
 
     /// Sometimes delivers held messages just before a new message of the same type, so that the
     /// receiver may mistake one for another. Returns whether it delivered any.
     fn echo(&mut self, new: Arrival, at: u64, run: &mut dyn Control) -> bool {
-        let recent = at.saturating_sub(2 * self.times.hop);
+        let recent = at.saturating_sub(self.times.hops(odds::MIN_ECHO_HOPS));
         let is_alike = |held: &Held| {
             (held.message.to, held.message.variant) == (new.to, new.variant) && held.since < recent
         };
-        self.style.echo > 0
+        self.style.echo != NEVER
             && !self.messages.is_stream
             && at > run.now().max(self.messages.released_at) + ECHO_LEAD
             && self.messages.held.iter().any(is_alike)
@@ -240,19 +253,22 @@ impl Scheduler {
     /// Releases a random batch of held messages. Prefers originals to duplicates, and favors
     /// messages to the `focus` node.
     pub(super) fn release_some(&mut self, at: u64, run: &mut dyn Control) {
-        let (wants_original, wants_focus) = (self.chance(40), self.chance(24));
+        let wants_original = self.chance(odds::RELEASE_ORIGINAL);
+        let wants_focus = self.chance(odds::RELEASE_TO_FOCUS);
+
+        // Starting at a random message, take the first that fits these wishes best.
         let held = &self.messages.held;
         let start = self.rng.below(held.len() as u64) as usize;
         let rank = |index: &usize| {
             let Held { message, cause, .. } = held[*index];
-            (
-                wants_focus && Some(message.to) != self.focus,
-                wants_original && cause == Cause::Duplicate,
-            )
+            let misses_focus = wants_focus && Some(message.to) != self.focus;
+            let misses_original = wants_original && cause == Cause::Duplicate;
+            (misses_focus, misses_original)
         };
         let Some(index) = (start..held.len()).chain(0..start).min_by_key(rank) else { return };
-        let (chosen, batch) = (held[index], self.style.batch);
-        let belongs = |held: &Held| match batch {
+
+        let chosen = held[index];
+        let belongs = |held: &Held| match self.style.batch {
             Batch::Single => held.handle == chosen.handle,
             Batch::Receiver => held.message.to == chosen.message.to,
             Batch::Link => held.link() == chosen.link(),

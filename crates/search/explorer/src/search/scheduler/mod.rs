@@ -10,12 +10,13 @@
 //! more. It injects only the allowed kinds of faults, at most `Shape::plan` of them, and none later
 //! than `Shape::trouble`. No delay exceeds [`MAX_DELAY`].
 //!
-//! `style` draws a run's parameters. `messages`, `nodes` and `calls` each implement the decisions
-//! of one kind, and this file decides when they are made.
+//! `style` draws a run's parameters, and `odds` has those that never vary. `messages`, `nodes` and
+//! `calls` each implement the decisions of one kind, and this file decides when they are made.
 
 mod calls;
 mod messages;
 mod nodes;
+mod odds;
 mod style;
 #[cfg(test)]
 mod tests;
@@ -25,17 +26,16 @@ use crate::case::erased::AnyCase;
 #[cfg(doc)]
 use crate::generate::MAX_DELAY;
 use crate::generate::{Choices, SeededChoices};
+use crate::run::shape::after_heal;
 use crate::run::watch::Schedule;
 use calls::Calls;
 use messages::Messages;
 use node::{NodeId, Rng};
 use nodes::Faults;
+use odds::Odds;
 use std::time::Duration;
-use style::{Move, Odds, Style};
+use style::{Move, Style, Weights, weighted};
 use world::parts::{Activity, Control, START, nanos};
-
-/// The number of moves that the scheduler makes before the heal, once no more calls may start.
-const FINAL_MOVES: u32 = 4;
 
 /// The times that a run's decisions depend on, in virtual nanoseconds.
 struct Times {
@@ -51,6 +51,27 @@ struct Times {
     last_move: u64,
     /// How long the cluster has to recover.
     deadline: Duration,
+}
+
+impl Times {
+    fn new(space: &Space<'_>, case: &AnyCase) -> Self {
+        let latency = nanos(case.network.slowest);
+        let sync = nanos(case.sync);
+        let trouble = nanos(space.shape.trouble);
+
+        Self {
+            latency,
+            sync,
+            hop: latency + sync + odds::HOP_MARGIN,
+            trouble,
+            last_move: trouble - trouble / odds::HEAL_MARGIN_DIVISOR,
+            deadline: space.shape.deadline,
+        }
+    }
+
+    fn hops(&self, count: u64) -> u64 {
+        count * self.hop
+    }
 }
 
 /// The state of the adversary in one run.
@@ -82,6 +103,7 @@ pub(super) struct Scheduler {
     hub: NodeId,
     /// The node that last had a fault. New calls and released messages are more likely to go to it.
     focus: Option<NodeId>,
+    /// The number of moves that remain once no more calls may start.
     final_moves: u32,
     healed_at: Option<u64>,
     /// How long the healed cluster runs before it is next checked.
@@ -93,11 +115,13 @@ impl Schedule for Scheduler {
         while let Some(activity) = run.activity() {
             self.react(activity, run);
         }
+
         loop {
             let next = run.next_at();
             if self.release_expired(next.min(self.due), run) {
                 continue;
             }
+
             if next <= self.due {
                 let is_faulty = self.healed_at.is_none_or(|healed_at| next < healed_at);
                 // A release can spill over the heal, and its stream must still stay in order.
@@ -106,6 +130,7 @@ impl Schedule for Scheduler {
                 }
                 return None;
             }
+
             let at = self.due.max(run.now());
             let Some(healed_at) = self.healed_at else {
                 self.make_move(at, run);
@@ -120,18 +145,18 @@ impl Schedule for Scheduler {
 
 impl Scheduler {
     /// Creates the scheduler for a case whose calls have operations but no start times yet.
-    pub(super) fn new(space: &Space<'_>, case: &AnyCase, c: &mut SeededChoices) -> Self {
-        let (latency, sync) = (nanos(case.network.slowest), nanos(case.sync));
-        let (hop, trouble) = (latency + sync + 10_000, nanos(space.shape.trouble));
-        let (last_move, deadline) = (trouble - trouble / 32, space.shape.deadline);
+    pub(super) fn new(space: &Space<'_>, case: &AnyCase, choices: &mut SeededChoices) -> Self {
+        let times = Times::new(space, case);
+        let settle = (times.trouble / odds::SETTLE_DIVISOR).max(times.hops(odds::SETTLE_HOPS));
+
         Self {
-            style: Style::draw(c),
-            rng: Rng::new(c.below(u64::MAX)),
+            style: Style::draw(choices),
+            rng: Rng::new(choices.below(u64::MAX)),
             allowed: space.allowed,
             nodes: case.nodes.len() as u16,
-            times: Times { latency, sync, hop, trouble, last_move, deadline },
-            messages: Messages::new(case, c.below(u64::MAX)),
-            faults: Faults::new(space, case, c),
+            times,
+            messages: Messages::new(case, choices.below(u64::MAX)),
+            faults: Faults::new(space, case, choices),
             calls: Calls::new(space, case),
             due: 0,
             burst: Some(0),
@@ -142,14 +167,14 @@ impl Scheduler {
             last_active: NodeId(0),
             hub: NodeId(0),
             focus: None,
-            final_moves: FINAL_MOVES,
+            final_moves: odds::FINAL_MOVES,
             healed_at: None,
-            settle: (trouble / 8).max(8 * hop),
+            settle,
         }
     }
 
     fn chance(&mut self, odds: Odds) -> bool {
-        self.rng.below(64) < odds
+        odds.draw(&mut self.rng)
     }
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> T {
@@ -158,7 +183,8 @@ impl Scheduler {
 
     /// Picks a node other than this one, if there is one.
     fn other_than(&mut self, node: NodeId) -> NodeId {
-        NodeId((node.0 + 1 + self.rng.below(u64::from(self.nodes) - 1) as u16) % self.nodes)
+        let distance = 1 + self.rng.below(u64::from(self.nodes) - 1) as u16;
+        NodeId((node.0 + distance) % self.nodes)
     }
 
     fn set_due(&mut self, at: u64) {
@@ -168,41 +194,49 @@ impl Scheduler {
     /// Reacts to one step, in which a node has run one of its handlers.
     fn react(&mut self, activity: Activity, run: &mut dyn Control) {
         let Activity { node, signature, writes, answers, sends, .. } = activity;
-        let (now, hop) = (run.now(), self.times.hop);
+        let now = run.now();
         if self.healed_at.is_some() {
             if answers && self.calls.has_probes() {
-                self.due = self.due.min(now + 4 * hop);
+                self.due = self.due.min(now + self.times.hops(odds::NEXT_PROBE_HOPS));
             }
             return;
         }
+
+        let is_broadcast = sends > 1;
         let mut is_notable = writes || answers;
-        if sends > 1 {
+        if is_broadcast {
             self.choose_receivers(node, sends, now);
             self.plan_interruption(activity, run);
             is_notable |= self.begins_term(activity);
         }
-        let kind = signature ^ u64::from(node.0) << 1;
+        // The same step counts as another kind on each node.
+        let kind = signature ^ (u64::from(node.0) << 1);
         if !self.seen.contains(&kind) {
             self.seen.push(kind);
         } else if !is_notable {
             return;
         }
-        (self.last_active, self.is_quiet) = (node, false);
+
+        self.last_active = node;
+        self.is_quiet = false;
         if answers {
-            (self.answered_at, self.is_pending) = (Some(now), false);
+            self.answered_at = Some(now);
+            self.is_pending = false;
         }
-        if (sends > 1 || answers) && !self.faults.isolates(node) {
+        if (is_broadcast || answers) && !self.faults.isolates(node) {
             self.hub = node;
         }
-        // Cap the burst, so that the scheduler still moves in a cluster that is never idle.
-        let limit = *self.burst.get_or_insert(now) + 32 * hop;
-        self.set_due((now + 2 * hop).min(limit));
+
+        let idle_at = now + self.times.hops(odds::IDLE_HOPS);
+        let burst_limit = *self.burst.get_or_insert(now) + self.times.hops(odds::MAX_BURST_HOPS);
+        self.set_due(idle_at.min(burst_limit));
+
         if now < self.times.last_move {
             self.strike_after(activity, run);
-            if self.chance(3) {
+            if self.chance(odds::CALL_DURING_BURST) {
                 self.call(None, now + 1, run);
             }
-            if self.chance(2) {
+            if self.chance(odds::RELEASE_DURING_BURST) {
                 self.release_to(node, None, now + 1, run);
             }
         }
@@ -210,120 +244,149 @@ impl Scheduler {
 
     /// Makes one move. Called when the cluster is idle.
     fn make_move(&mut self, at: u64, run: &mut dyn Control) {
-        let at = at + 1 + self.rng.below(1000);
-        if at >= self.times.last_move || !self.calls.has_more() && self.final_moves == 0 {
+        assert!(self.due <= self.times.last_move, "the heal is due within the fault period");
+
+        let at = at + 1 + self.rng.below(odds::MOVE_JITTER);
+        let is_finished = !self.calls.has_more() && self.final_moves == 0;
+        if at >= self.times.last_move || is_finished {
             return self.heal(at, run);
         }
+
         self.burst = Some(at);
-        self.set_due(at + 3 * self.times.hop + nanos(START));
-        let chosen = if self.continue_outages(at, run) || self.follow_restart(at, run) {
-            None
-        } else if !self.is_quiet && self.should_wait(at) {
-            Some(Move::Wait)
-        } else if self.evict(at, run) {
-            return self.set_due(at + 1000);
-        } else {
-            Some(self.choose_move(run))
-        };
-        match chosen {
-            Some(Move::Wait) => return self.wait(at),
-            Some(Move::Call) => drop(self.call(None, at, run)),
-            Some(Move::Release) => self.release_some(at, run),
-            Some(Move::Restart) => self.restart_some(at, run),
-            Some(Move::Outage) => self.change_outage(at, run),
-            Some(Move::Retry) => self.retry(at, run),
-            None => {}
+        self.set_due(at + self.times.hops(odds::REACTION_HOPS) + nanos(START));
+
+        // The sequel of an earlier fault comes before any new move.
+        if !self.continue_outages(at, run) && !self.follow_restart(at, run) {
+            if !self.is_quiet && self.should_wait(at) {
+                return self.wait(at);
+            }
+            if self.evict(at, run) {
+                return self.set_due(at + odds::AFTER_EVICTION);
+            }
+            match self.choose_move(run) {
+                Move::Wait => return self.wait(at),
+                Move::Call => _ = self.call(None, at, run),
+                Move::Release => self.release_some(at, run),
+                Move::Restart => self.restart_some(at, run),
+                Move::Outage => self.change_outage(at, run),
+                Move::Retry => self.retry(at, run),
+            }
         }
+
         self.seen.clear();
         self.is_quiet = false;
     }
 
     fn should_wait(&mut self, at: u64) -> bool {
-        // Wait for the first leader. Earlier calls would tie up the clients that are reserved for
-        // calling it.
-        let is_early = self.style.reserve > 1 && !self.faults.has_leader();
-        is_early && self.answered_at.is_none() && at < self.times.trouble / 4
-            || self.is_pending && self.chance(self.style.patience)
+        // Calls before the first leader would tie up the clients that are reserved for calling it.
+        let awaits_leader = self.style.reserve > 1
+            && !self.faults.has_leader()
+            && self.answered_at.is_none()
+            && at < self.times.trouble / odds::FIRST_LEADER_DIVISOR;
+        awaits_leader || self.is_pending && self.chance(self.style.patience)
     }
 
     fn choose_move(&mut self, run: &dyn Control) -> Move {
-        let [mut call, mut release, mut wait, mut restart, mut outage, mut retry] =
-            self.style.weights.map(|weight| 16 * weight);
-        let (idle, has_open) = (self.calls.idle(run), self.calls.open(run).next().is_some());
         if !self.calls.has_more() {
             self.final_moves -= 1;
         }
-        if !self.calls.has_more() || idle <= self.reserve() {
-            (call, wait) = (0, wait + 4);
-        }
-        if self.messages.is_empty() {
-            release = 0;
-        } else if self.style.overtake {
-            let is_overtaken = self.answered_at.is_some_and(|at| self.messages.is_overtaken(at));
-            release = if is_overtaken { release * 3 } else { release / 4 };
-        }
-        if !self.faults.has_more() {
-            (restart, outage) = (0, outage.min(4));
-        }
-        if !has_open {
-            retry = 0;
-        }
-        // Waiting is of little use twice in a row, or when nothing is in progress.
-        let is_calm = !has_open && !self.faults.has_outage() && self.messages.is_empty();
-        if self.is_quiet {
-            wait = wait.min(2);
-        } else if is_calm && self.answered_at.is_some() {
-            wait /= 4;
-        }
-        let moves = [
+
+        let Weights { call, release, wait, restart, outage, retry } = self.current_weights(run);
+        let actions = [
             (Move::Call, call),
             (Move::Release, release),
             (Move::Restart, restart),
             (Move::Outage, outage),
             (Move::Retry, retry),
         ];
-        let mut drawn = self.rng.below(wait + moves.iter().map(|(_, weight)| weight).sum::<u64>());
-        for (one, weight) in moves {
-            match drawn.checked_sub(weight) {
-                None => return one,
-                Some(rest) => drawn = rest,
+
+        // Waiting is always possible, so it is also the move if all weights are zero.
+        let total = wait + actions.iter().map(|(_, weight)| weight).sum::<u64>();
+        weighted(&actions, self.rng.below(total)).unwrap_or(Move::Wait)
+    }
+
+    /// Adapts the style's weights to what is possible and useful now.
+    fn current_weights(&self, run: &dyn Control) -> Weights {
+        let mut weights = self.style.weights.times(odds::WEIGHT_SCALE);
+
+        if !self.calls.has_more() || self.calls.idle(run) <= self.reserve() {
+            weights.call = 0;
+            weights.wait += odds::WAIT_WITHOUT_CALLS;
+        }
+
+        if self.messages.is_empty() {
+            weights.release = 0;
+        } else if self.style.overtake {
+            if self.answered_at.is_some_and(|at| self.messages.is_overtaken(at)) {
+                weights.release *= odds::OVERTAKEN_RELEASE_FACTOR;
+            } else {
+                weights.release /= odds::EARLY_RELEASE_DIVISOR;
             }
         }
-        Move::Wait
+
+        if !self.faults.has_more() {
+            weights.restart = 0;
+            weights.outage = weights.outage.min(odds::MAX_OUTAGE_WITHOUT_FAULTS);
+        }
+
+        let has_open_call = self.calls.open(run).next().is_some();
+        if !has_open_call {
+            weights.retry = 0;
+        }
+
+        let is_calm = !has_open_call && !self.faults.has_outage() && self.messages.is_empty();
+        if self.is_quiet {
+            weights.wait = weights.wait.min(odds::MAX_REPEATED_WAIT);
+        } else if is_calm && self.answered_at.is_some() {
+            weights.wait /= odds::CALM_WAIT_DIVISOR;
+        }
+        weights
     }
 
     /// Lets time pass. A notable step ends the wait early.
     fn wait(&mut self, at: u64) {
-        let most = self.times.trouble >> self.pick(&[2, 3, 3, 3, 5]);
+        let most = self.times.trouble / self.pick(&odds::WAIT_DIVISORS);
         let span = most / 2 + self.rng.below(most / 2);
-        (self.burst, self.is_quiet) = (None, true);
+
+        self.burst = None;
+        self.is_quiet = true;
         self.set_due(at + span);
     }
 
     fn heal(&mut self, at: u64, run: &mut dyn Control) {
         let at = self.release_everything(at, run);
+        assert!(self.messages.is_empty(), "no message is held beyond the heal");
+
         let healed_at = run.heal(at, self.times.deadline);
         self.calls.keep_only_probes();
         self.faults.forget_outage();
-        (self.healed_at, self.due) = (Some(healed_at), healed_at + 8 * self.times.hop);
+        self.healed_at = Some(healed_at);
+        self.due = healed_at + self.times.hops(odds::SETTLE_HOPS);
     }
 
     /// Starts the calls reserved for after the heal. Returns whether they have ended and the
     /// cluster has had time to settle. Each time this returns true, the settling time doubles.
     fn has_settled(&mut self, healed_at: u64, at: u64, run: &mut dyn Control) -> bool {
+        // After half of the deadline, ending the run early would save little.
         let deadline = nanos(self.times.deadline);
         if at >= healed_at + deadline / 2 {
             self.due = u64::MAX;
             return false;
         }
-        if self.calls.has_probes() && at + self.times.hop < healed_at + deadline / 4 {
+
+        // A later call might not be answered in time, even by a correct protocol.
+        let last_call = healed_at + nanos(after_heal(self.times.deadline));
+        if self.calls.has_probes() && at + self.times.hop < last_call {
             self.call(None, at, run);
             self.due = at + if self.calls.has_probes() { self.settle / 2 } else { self.settle };
             return false;
         }
+
         self.due = at + self.settle;
-        let is_over = self.calls.open(run).next().is_none() && at >= healed_at + self.settle;
-        self.settle *= if is_over { 2 } else { 1 };
-        is_over
+        let has_settled = self.calls.open(run).next().is_none() && at >= healed_at + self.settle;
+        if has_settled {
+            self.settle *= 2;
+        }
+        has_settled
     }
 }

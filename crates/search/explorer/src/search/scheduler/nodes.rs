@@ -1,8 +1,8 @@
 //! The scheduler's decisions about nodes: restarts and outages. An outage makes a node unavailable,
 //! usually until the next outage starts.
 
-use super::Scheduler;
 use super::style::{Method, Outages, Term};
+use super::{Scheduler, odds};
 use crate::case::erased::AnyCase;
 use crate::generate::{Choices as _, SeededChoices};
 use crate::search::space::Space;
@@ -11,9 +11,23 @@ use std::time::Duration;
 use world::parts::{Activity, Arrival, Control, START, nanos};
 use world::{Direction, FaultKind, Kind};
 
-/// In one of this many runs, restarts are reboots. The others must keep the monotonic clock, since
-/// a reset also hides bugs: a stored deadline that has passed then lies in the future again.
-const REBOOTS_EVERY: u64 = 4;
+/// The bound of the random number that says how far an interrupted broadcast gets. It only has to
+/// be much larger than any number of sends.
+const INTERRUPTION_RANGE: u64 = 1 << 16;
+
+/// Some nodes, to which a decision applies for a limited time.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Selection {
+    /// A bit for each node.
+    pub(super) nodes: u64,
+    pub(super) until: u64,
+}
+
+impl Selection {
+    pub(super) fn contains(&self, node: NodeId, at: u64) -> bool {
+        at <= self.until && (self.nodes >> node.0) & 1 == 1
+    }
+}
 
 /// An outage that is in progress.
 struct Outage {
@@ -30,8 +44,10 @@ struct Outage {
 pub(super) struct Faults {
     /// The number of faults that may still be injected.
     left: u16,
-    /// The nodes that may be lost permanently, and how many more of them may be lost.
-    losable: (Vec<NodeId>, u16),
+    /// The nodes that may be lost permanently.
+    losable: Vec<NodeId>,
+    /// How many more of them may be lost.
+    losses_left: u16,
     outage: Option<Outage>,
     /// The types of broadcasts so far, in order of first appearance.
     broadcasts: Vec<u64>,
@@ -39,9 +55,8 @@ pub(super) struct Faults {
     leader: Option<NodeId>,
     /// When the next outage starts, once that is decided.
     term: Option<Term>,
-    /// A bit set of nodes and a deadline. The first of these nodes to act by the deadline is
-    /// restarted.
-    doomed: Option<(u64, u64)>,
+    /// The first of these nodes to act is restarted.
+    doomed: Option<Selection>,
     /// Whether the sender of the next broadcast will crash partway through it. `left` already
     /// accounts for that fault.
     is_interrupting: bool,
@@ -55,7 +70,8 @@ impl Faults {
     pub(super) fn new(space: &Space<'_>, case: &AnyCase, choices: &mut SeededChoices) -> Self {
         Self {
             left: space.shape.plan.max(1),
-            losable: (space.scenario.losable(&case.nodes), space.shape.may_lose),
+            losable: space.scenario.losable(&case.nodes),
+            losses_left: space.shape.may_lose,
             outage: None,
             broadcasts: Vec::new(),
             leader: None,
@@ -63,12 +79,18 @@ impl Faults {
             doomed: None,
             is_interrupting: false,
             restarted: None,
-            prefers_reboots: choices.below(REBOOTS_EVERY) == 0,
+            prefers_reboots: choices.below(odds::REBOOTS_ONE_IN) == 0,
         }
     }
 
     pub(super) fn has_more(&self) -> bool {
         self.left > 0
+    }
+
+    /// Accounts for one fault.
+    fn spend(&mut self) {
+        assert!(self.has_more(), "a run has no more faults than its scenario plans");
+        self.left -= 1;
     }
 
     pub(super) fn has_leader(&self) -> bool {
@@ -109,10 +131,9 @@ impl Faults {
         }
     }
 
-    /// Arranges to restart whichever node in the bit set `nodes` acts first, if one acts by
-    /// `until`.
-    pub(super) fn restart_next(&mut self, nodes: u64, until: u64) {
-        self.doomed = Some((nodes, until));
+    /// Arranges to restart whichever of these nodes acts first.
+    pub(super) fn restart_next(&mut self, nodes: Selection) {
+        self.doomed = Some(nodes);
     }
 }
 
@@ -126,6 +147,7 @@ impl Scheduler {
         if writes && !activity.writes {
             return false;
         }
+
         let Faults { broadcasts, leader, term, .. } = &mut self.faults;
         if !broadcasts.contains(&activity.signature) {
             broadcasts.push(activity.signature);
@@ -137,12 +159,20 @@ impl Scheduler {
         if !is_takeover || self.faults.isolates(activity.node) {
             return false;
         }
-        let any = self.pick(&[Term::Start, Term::Idle, Term::Answer, Term::Steps(6)]);
-        let term = match if self.chance(steady) { usual } else { any } {
+
+        let any = self.pick(&[
+            Term::Start,
+            Term::Idle,
+            Term::Answer,
+            Term::Steps(odds::MAX_UNUSUAL_TERM),
+        ]);
+        let planned = if self.chance(steady) { usual } else { any };
+        let term = match planned {
             Term::Steps(most) => Term::Steps(1 + self.rng.below(most)),
             term => term,
         };
-        (self.faults.leader, self.faults.term) = (Some(activity.node), Some(term));
+        self.faults.leader = Some(activity.node);
+        self.faults.term = Some(term);
         self.is_pending = false;
         true
     }
@@ -153,62 +183,87 @@ impl Scheduler {
         let Activity { node, is_interrupted, .. } = activity;
         let is_permanent = !self.allowed.has(FaultKind::Crash);
         if is_interrupted {
-            (self.faults.is_interrupting, self.focus) = (false, Some(node));
-            self.faults.losable.0.retain(|other| !is_permanent || *other != node);
+            self.faults.is_interrupting = false;
+            self.focus = Some(node);
+            if is_permanent {
+                self.faults.losable.retain(|other| *other != node);
+            }
         }
-        let can_lose = self.allowed.has(FaultKind::Retire) && self.faults.losable.1 > 0;
+
         let is_due = !self.allowed.has(FaultKind::Loss)
-            && (!is_permanent || can_lose)
+            && (!is_permanent || self.may_retire())
             && self.faults.has_more()
             && !self.faults.is_interrupting
             && self.chance(self.style.interrupt);
         if !is_due {
             return;
         }
-        let down = Duration::from_nanos(self.times.trouble >> self.pick(&[0, 2, 4]));
-        let kinds = match is_permanent {
-            true => {
-                self.faults.losable.0.iter().map(|&node| (node, Kind::Retire { node })).collect()
-            }
-            false => {
-                (0..self.nodes).map(NodeId).map(|node| (node, Kind::Crash { node, down })).collect()
-            }
+
+        // The next sender is unknown, so each candidate gets its fault ready.
+        let down = Duration::from_nanos(self.times.trouble / self.pick(&odds::DOWNTIME_DIVISORS));
+        let kinds = if is_permanent {
+            self.faults.losses_left -= 1;
+            self.faults.losable.iter().map(|&node| (node, Kind::Retire { node })).collect()
+        } else {
+            (0..self.nodes).map(NodeId).map(|node| (node, Kind::Crash { node, down })).collect()
         };
-        run.interrupt(kinds, self.rng.below(1 << 16));
-        self.faults.losable.1 -= u16::from(is_permanent);
-        (self.faults.left, self.faults.is_interrupting) = (self.faults.left - 1, true);
+        run.interrupt(kinds, self.rng.below(INTERRUPTION_RANGE));
+        self.faults.spend();
+        self.faults.is_interrupting = true;
     }
 
     /// Injects the faults that are due after a notable step.
     pub(super) fn strike_after(&mut self, activity: Activity, run: &mut dyn Control) {
         let Activity { node, writes, answers, sends, .. } = activity;
-        let (now, sync, hop) = (run.now(), self.times.sync, self.times.hop);
-        let is_start = self.faults.term == Some(Term::Start);
-        let delay = match self.chance(if is_start { 8 } else { self.style.late }) {
-            false => 0,
-            true if self.chance(32) => sync + self.times.latency,
-            true => sync + self.rng.below(2 * hop),
-        };
-        let at = (now + 1 + delay).min(self.times.last_move);
+        let now = run.now();
+        let at = (now + 1 + self.fault_delay()).min(self.times.last_move);
+
         if self.ends_term(activity) {
             self.start_outage(node, at, run);
-            self.set_due(self.due.max(at + 2 * hop));
+            self.set_due(self.due.max(at + self.times.hops(odds::IDLE_HOPS)));
         }
-        let is_doomed =
-            |(nodes, until): &mut (u64, u64)| now <= *until && *nodes >> node.0 & 1 == 1;
-        if self.faults.doomed.take_if(is_doomed).is_some() {
-            self.restart(node, (now + sync + 2).min(self.times.last_move), run);
+
+        if self.faults.doomed.take_if(|doomed| doomed.contains(node, now)).is_some() {
+            // The node first finishes its sync and sends its reply.
+            let replied_at = now + self.times.sync + 1;
+            self.restart(node, (replied_at + 1).min(self.times.last_move), run);
             // Skip the usual follow-up to a restart, so that other calls can overtake the stalled
             // call before it resumes.
             self.faults.restarted = None;
         }
-        // A restart matters most if a message to the node is being held, or if the node has told
-        // others about a write that it can still lose.
-        let is_exposed = (sends > 0 || answers) && sync == 0 && run.is_dirty(node);
-        let boost = (1 + u64::from(self.messages.awaits(node))) * if is_exposed { 8 } else { 1 };
-        if writes && self.chance(self.style.restart_writer * boost) {
+
+        let mut restart = self.style.restart_writer;
+        if self.messages.awaits(node) {
+            restart = restart.times(odds::AWAITED_RESTART_FACTOR);
+        }
+        let is_exposed = (sends > 0 || answers) && self.times.sync == 0 && run.is_dirty(node);
+        if is_exposed {
+            restart = restart.times(odds::EXPOSED_RESTART_FACTOR);
+        }
+        if writes && self.chance(restart) {
             self.restart(node, at, run);
         }
+    }
+
+    /// Draws the time from a step to a fault that it triggers.
+    fn fault_delay(&mut self) -> u64 {
+        let is_takeover = self.faults.term == Some(Term::Start);
+        let late = if is_takeover { odds::LATE_AT_TAKEOVER } else { self.style.late };
+
+        if !self.chance(late) {
+            0
+        } else if self.chance(odds::LATE_BY_ONE_MESSAGE) {
+            self.times.sync + self.times.latency
+        } else {
+            self.times.sync + self.rng.below(self.times.hops(odds::MAX_LATE_HOPS))
+        }
+    }
+
+    /// Injects a fault, and returns its handle. The caller accounts for it.
+    fn inject(&self, kind: Kind, at: u64, run: &mut dyn Control) -> usize {
+        assert!(self.allowed.has(kind.kind()), "the scenario allows each fault");
+        assert!(at <= self.times.last_move, "each fault starts within the fault period");
+        run.inject(kind, at)
     }
 
     /// Counts a notable step toward the next outage, and returns whether the node that took the
@@ -222,6 +277,7 @@ impl Scheduler {
                 !self.faults.isolates(node)
             }
         };
+
         let is_over = |term: &mut Term| match term {
             Term::Start | Term::Steps(0) => true,
             Term::Idle => false,
@@ -243,11 +299,15 @@ impl Scheduler {
             self.start_outage(leader, at, run);
             return true;
         }
+
         let Some(Outage { since, .. }) = self.faults.outage else { return false };
-        let longest = self.times.trouble / if self.is_quiet { 8 } else { 4 };
+        let divisor = if self.is_quiet { odds::QUIET_OUTAGE_DIVISOR } else { odds::OUTAGE_DIVISOR };
+        let longest = self.times.trouble / divisor;
         let has_no_successor = self.faults.has_leader() && self.faults.term.is_none();
         let is_stuck = self.is_quiet && self.is_pending && self.calls.open(run).next().is_some();
-        let is_over = has_no_successor && at > since + longest || is_stuck && self.chance(16);
+
+        let is_over = (has_no_successor && at > since + longest)
+            || (is_stuck && self.chance(odds::END_BLOCKING_OUTAGE));
         if is_over {
             self.end_outage(at, run);
         }
@@ -257,17 +317,23 @@ impl Scheduler {
     /// If a node has just restarted, sometimes releases held messages to it or sends it a call.
     /// Returns whether it did either.
     pub(super) fn follow_restart(&mut self, at: u64, run: &mut dyn Control) -> bool {
-        let Some(node) = self.faults.restarted.take().filter(|_| self.chance(40)) else {
+        let Some(node) = self.faults.restarted.take() else { return false };
+        if !self.chance(odds::FOLLOW_RESTART) {
             return false;
-        };
-        let Some(message) = self.pick_held(Some(node)).filter(|_| self.chance(40)) else {
-            return self.call(Some(node), at, run);
-        };
-        let origin = self.chance(32).then_some(message.origin);
-        self.release_to(node, origin, at, run);
-        true
+        }
+
+        if let Some(message) = self.pick_held(Some(node))
+            && self.chance(odds::FOLLOW_WITH_MESSAGES)
+        {
+            let origin = self.chance(odds::FOLLOW_ONE_ORIGIN).then_some(message.origin);
+            self.release_to(node, origin, at, run);
+            return true;
+        }
+        self.call(Some(node), at, run)
     }
 
+    /// Picks the node for a fault in an idle cluster. The node that acted last and the likely
+    /// leader have the newest state, but a bug may need any other.
     fn victim(&mut self) -> NodeId {
         let any = NodeId(self.rng.below(self.nodes.into()) as u16);
         self.pick(&[any, any, self.last_active, self.last_active, self.hub])
@@ -279,9 +345,10 @@ impl Scheduler {
         let dirty: Vec<NodeId> =
             (0..self.nodes).map(NodeId).filter(|node| run.is_dirty(*node)).collect();
         let awaited = self.pick_held(None).map(|message| message.to).filter(|to| to.0 < self.nodes);
+
         let node = match awaited {
-            _ if !dirty.is_empty() && self.chance(32) => self.pick(&dirty),
-            Some(node) if self.chance(32) => node,
+            _ if !dirty.is_empty() && self.chance(odds::RESTART_DIRTY) => self.pick(&dirty),
+            Some(node) if self.chance(odds::RESTART_AWAITED) => node,
             _ => self.victim(),
         };
         self.restart(node, at, run);
@@ -309,26 +376,30 @@ impl Scheduler {
             return self.retire(node, at, run);
         };
 
-        run.inject(kind, at);
-        self.faults.left -= 1;
-        (self.focus, self.faults.restarted) = (Some(node), Some(node));
+        self.inject(kind, at, run);
+        self.faults.spend();
+        self.focus = Some(node);
+        self.faults.restarted = Some(node);
         self.set_due(self.due.max(at + nanos(START) + self.times.hop));
     }
 
     /// Removes a node permanently, for scenarios that allow no milder fault.
     fn retire(&mut self, node: NodeId, at: u64, run: &mut dyn Control) {
-        let (losable, left) = &mut self.faults.losable;
-        if self.allowed.has(FaultKind::Retire) && *left > 0 && losable.contains(&node) {
-            losable.retain(|other| *other != node);
-            *left -= 1;
-            self.faults.left -= 1;
-            run.inject(Kind::Retire { node }, at);
+        if self.may_retire() && self.faults.losable.contains(&node) {
+            self.faults.losable.retain(|other| *other != node);
+            self.faults.losses_left -= 1;
+            self.faults.spend();
+            self.inject(Kind::Retire { node }, at, run);
         }
+    }
+
+    fn may_retire(&self) -> bool {
+        self.allowed.has(FaultKind::Retire) && self.faults.losses_left > 0
     }
 
     /// Either ends the current outage, or replaces it with an outage of a random node.
     pub(super) fn change_outage(&mut self, at: u64, run: &mut dyn Control) {
-        if self.faults.has_outage() && self.chance(24) {
+        if self.faults.has_outage() && self.chance(odds::END_OUTAGE) {
             return self.end_outage(at, run);
         }
         let node = self.victim();
@@ -338,7 +409,7 @@ impl Scheduler {
     fn end_outage(&mut self, at: u64, run: &mut dyn Control) {
         match self.faults.outage.take() {
             Some(Outage { fault: Some(fault), .. }) => run.lift(fault, at),
-            Some(_) if self.chance(32) => self.release_outage(at, run),
+            Some(_) if self.chance(odds::RELEASE_AFTER_OUTAGE) => self.release_outage(at, run),
             _ => {}
         }
     }
@@ -347,37 +418,42 @@ impl Scheduler {
         let has = |kind| self.allowed.has(kind);
         match method {
             Method::Hold => has(FaultKind::Delay) && has(FaultKind::SlowLink),
-            Method::Cut => has(FaultKind::Cut),
+            Method::Partition => has(FaultKind::Cut),
             Method::Crash => has(FaultKind::Crash),
             Method::Pause => has(FaultKind::Pause),
         }
     }
 
+    /// Replaces the current outage with one of `node`, and sends that node its visitors.
     fn start_outage(&mut self, node: NodeId, at: u64, run: &mut dyn Control) {
         let is_out = self.faults.outage.as_ref().is_some_and(|outage| outage.side[0] == node);
         if is_out || !self.faults.has_more() || !run.is_up(node) {
             return;
         }
         self.end_outage(at, run);
+
+        // If the scenario does not allow the style's method, any other will do.
         let wanted = self.pick(self.style.methods);
-        let methods = [wanted, Method::Hold, Method::Cut, Method::Crash, Method::Pause];
+        let methods = [wanted, Method::Hold, Method::Partition, Method::Crash, Method::Pause];
         let Some(method) = methods.into_iter().find(|method| self.allows(*method)) else {
             return self.retire(node, at, run);
         };
-        let is_partition = matches!(method, Method::Hold | Method::Cut);
+
+        let is_partition = matches!(method, Method::Hold | Method::Partition);
         let mut side = if is_partition { self.side_of(node) } else { vec![node] };
-        let direction = match self.rng.below(8) {
+        let direction = match self.rng.below(odds::ONE_WAY_ONE_IN) {
             0 => Direction::OutOf,
             // Do not block only incoming messages once there is a leader: a leader that can still
             // send is never replaced.
             1 if !self.faults.has_leader() => Direction::Into,
             _ => Direction::Both,
         };
+
         // The fault lasts until it is lifted, or until the heal.
         let lasts = Duration::from_nanos(self.times.trouble);
         let kind = match method {
             Method::Hold => None,
-            Method::Cut => {
+            Method::Partition => {
                 let clients = self.calls.companions(self.style.visitors, run);
                 side.extend(clients.into_iter().map(|client| NodeId(self.nodes + client)));
                 Some(Kind::Cut { nodes: side.clone(), direction, lasts })
@@ -385,15 +461,17 @@ impl Scheduler {
             Method::Crash => Some(Kind::Crash { node, down: lasts }),
             Method::Pause => Some(Kind::Pause { node, lasts }),
         };
-        let fault = kind.map(|kind| run.inject(kind, at));
+        let fault = kind.map(|kind| self.inject(kind, at, run));
         self.faults.outage = Some(Outage { side, method, direction, since: at, fault });
-        self.faults.left -= 1;
-        (self.focus, self.is_pending) = (Some(node), true);
+        self.faults.spend();
+
+        self.focus = Some(node);
+        self.is_pending = true;
         if self.hub == node {
             self.hub = self.other_than(node);
         }
         for _ in 0..self.style.visitors {
-            if is_partition && self.chance(56) {
+            if is_partition && self.chance(odds::VISIT) {
                 self.call(Some(node), at + 1, run);
             }
         }
@@ -408,6 +486,8 @@ impl Scheduler {
             let others: Vec<NodeId> = (0..self.nodes).map(NodeId).filter(is_free).collect();
             side.push(self.pick(&others));
         }
+
+        assert!(side.len() <= usize::from(self.nodes / 2).max(1), "at most half are isolated");
         side
     }
 }

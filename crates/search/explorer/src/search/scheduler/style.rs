@@ -2,12 +2,28 @@
 //!
 //! A run with a little of every fault makes no progress, so it never reaches rare states. Each run
 //! therefore draws one theme, which turns most faults off (swarm testing), and then draws its
-//! parameters from that theme's ranges.
+//! parameters from that theme's lists. A value that a list repeats is that much more likely. Like
+//! those in `odds`, the values are tuned.
 
+use super::odds::{
+    ALWAYS, FIVE_IN_8, HALF, NEVER, ONE_IN_4, ONE_IN_8, ONE_IN_16, ONE_IN_32, ONE_IN_64, Odds,
+    SEVEN_IN_8, THREE_IN_4, THREE_IN_8,
+};
 use crate::generate::{Choices, SeededChoices};
 
-/// A probability, as a number out of 64.
-pub(super) type Odds = u64;
+/// Changes the base style into that of a theme.
+type Theme = fn(Style, &mut SeededChoices) -> Style;
+
+/// The themes, each with its share of the runs. The shares are nearly equal, because the scheduler
+/// cannot tell which theme suits a protocol.
+const THEMES: [(Theme, u64); 6] = [
+    (Style::thin_quorums, 3),
+    (Style::timeouts, 4),
+    (Style::stale_messages, 3),
+    (Style::short_terms, 3),
+    (Style::deposed_leaders, 4),
+    (Style::any_outages, 2),
+];
 
 /// The rule that selects the messages to hold back or lose.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,7 +87,7 @@ pub(super) enum Method {
     /// Its messages to and from other nodes are held back.
     Hold,
     /// It is partitioned off, together with some clients.
-    Cut,
+    Partition,
     Crash,
     Pause,
 }
@@ -86,6 +102,31 @@ pub(super) enum Move {
     Restart,
     Outage,
     Retry,
+}
+
+/// How likely each [`Move`] is, relative to the others.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Weights {
+    pub(super) call: u64,
+    pub(super) release: u64,
+    pub(super) wait: u64,
+    pub(super) restart: u64,
+    pub(super) outage: u64,
+    pub(super) retry: u64,
+}
+
+impl Weights {
+    /// Multiplies each weight.
+    pub(super) fn times(self, factor: u64) -> Self {
+        Self {
+            call: self.call * factor,
+            release: self.release * factor,
+            wait: self.wait * factor,
+            restart: self.restart * factor,
+            outage: self.outage * factor,
+            retry: self.retry * factor,
+        }
+    }
 }
 
 /// The rule that selects which other held messages are released together with a chosen one.
@@ -134,194 +175,233 @@ pub(super) struct Style {
     pub(super) patience: Odds,
     /// The number of clients that are kept idle, so that they can make the `visitors` calls.
     pub(super) reserve: usize,
-    /// The weight of each move, indexed by [`Move`].
-    pub(super) weights: [u64; 6],
+    pub(super) weights: Weights,
 }
 
 impl Style {
     /// Draws a theme, and its parameters.
-    pub(super) fn draw(c: &mut SeededChoices) -> Self {
-        let base = Self::base(c);
-        match c.below(19) {
-            0..3 => base.thin_quorums(c),
-            3..7 => base.timeouts(c),
-            7..10 => base.stale_messages(c),
-            10..13 => base.short_terms(c),
-            13..17 => base.deposed_leaders(c),
-            _ => base.any_outages(c),
-        }
+    pub(super) fn draw(choices: &mut SeededChoices) -> Self {
+        let base = Self::base(choices);
+
+        let total = THEMES.iter().map(|(_, share)| share).sum();
+        let theme = weighted(&THEMES, choices.below(total)).expect("the draw is below the total");
+        theme(base, choices)
     }
 
-    fn base(c: &mut SeededChoices) -> Self {
+    /// Draws the style from which every theme starts. It mostly makes calls, and omits no message.
+    fn base(choices: &mut SeededChoices) -> Self {
         Self {
             omit: Omit::Nothing,
-            loss: c.pick(&[0, 0, 32]),
+            // A held message can still do harm later, so holding is preferred to losing.
+            loss: choices.pick(&[NEVER, NEVER, HALF]),
             one_at_a_time: false,
             clients: false,
-            copies: 0,
-            echo: c.pick(&[0, 0, 16]),
-            batch: c.pick(&[
+            copies: NEVER,
+            echo: choices.pick(&[NEVER, NEVER, ONE_IN_4]),
+            batch: choices.pick(&[
                 Batch::Single,
                 Batch::Receiver,
                 Batch::Link,
                 Batch::Link,
                 Batch::Origin,
             ]),
-            overtake: c.below(2) == 0,
+            overtake: choices.pick(&[true, false]),
             outages: Outages::Never,
-            methods: &[Method::Hold, Method::Cut, Method::Crash, Method::Pause],
+            methods: &[Method::Hold, Method::Partition, Method::Crash, Method::Pause],
             visitors: 0,
-            late: c.pick(&[0, 32]),
-            restart_writer: 0,
-            restart_receiver: 0,
-            interrupt: c.pick(&[0, 16, 32]),
-            to_leader: c.pick(&[0, 40]),
-            patience: c.pick(&[32, 56]),
+            late: choices.pick(&[NEVER, HALF]),
+            restart_writer: NEVER,
+            restart_receiver: NEVER,
+            interrupt: choices.pick(&[NEVER, ONE_IN_4, HALF]),
+            to_leader: choices.pick(&[NEVER, FIVE_IN_8]),
+            patience: choices.pick(&[HALF, SEVEN_IN_8]),
             reserve: 0,
-            weights: [c.pick(&[4, 8]), c.pick(&[1, 2]), c.pick(&[1, 4]), 0, 0, 0],
+            weights: Weights {
+                call: choices.pick(&[4, 8]),
+                release: choices.pick(&[1, 2]),
+                wait: choices.pick(&[1, 4]),
+                ..Weights::default()
+            },
         }
-    }
-
-    fn weigh(mut self, weights: &[(Move, &[u64])], c: &mut SeededChoices) -> Self {
-        for (one, among) in weights {
-            self.weights[*one as usize] = c.pick(among);
-        }
-        self
     }
 
     /// A theme in which most broadcasts reach only a bare quorum, and the next call usually starts
     /// before any timeout fires.
-    fn thin_quorums(self, c: &mut SeededChoices) -> Self {
-        let style = Self {
-            omit: unreliable(c.pick(&[48, 64]), c.pick(&[8, 16, 24]), c),
-            clients: c.below(4) == 0,
-            copies: c.pick(&[0, 0, 0, 16]),
-            restart_writer: c.pick(&[0, 0, 1]),
-            restart_receiver: c.pick(&[0, 0, 8]),
-            patience: c.pick(&[0, 32]),
+    fn thin_quorums(self, choices: &mut SeededChoices) -> Self {
+        let affected = choices.pick(&[THREE_IN_4, ALWAYS]);
+        // Few broadcasts stall, because the calls must succeed.
+        let severity = choices.pick(&[ONE_IN_8, ONE_IN_4, THREE_IN_8]);
+
+        Self {
+            omit: unreliable(affected, severity, choices),
+            clients: choices.pick(&[true, false, false, false]),
+            copies: choices.pick(&[NEVER, NEVER, NEVER, ONE_IN_4]),
+            restart_writer: choices.pick(&[NEVER, NEVER, ONE_IN_64]),
+            restart_receiver: choices.pick(&[NEVER, NEVER, ONE_IN_8]),
+            // Waiting would let retransmissions fill the gaps.
+            patience: choices.pick(&[NEVER, HALF]),
+            weights: Weights {
+                release: choices.pick(&[2, 4]),
+                wait: choices.pick(&[0, 0, 1]),
+                restart: choices.pick(&[0, 0, 1, 2]),
+                retry: choices.pick(&[0, 0, 0, 1]),
+                ..self.weights
+            },
             ..self
-        };
-        let weights: [(_, &[u64]); 4] = [
-            (Move::Release, &[2, 4]),
-            (Move::Wait, &[0, 0, 1]),
-            (Move::Restart, &[0, 0, 1, 2]),
-            (Move::Retry, &[0, 0, 0, 1]),
-        ];
-        style.weigh(&weights, c)
+        }
     }
 
     /// A theme in which broadcasts stall until a timeout starts the protocol's recovery. Nodes
     /// restart along the way, and lose their unsynced writes.
-    fn timeouts(self, c: &mut SeededChoices) -> Self {
-        let style = Self {
-            omit: unreliable(c.pick(&[48, 64]), c.pick(&[16, 32, 48, 48]), c),
-            restart_writer: c.pick(&[2, 4]),
-            restart_receiver: c.pick(&[0, 0, 16]),
+    fn timeouts(self, choices: &mut SeededChoices) -> Self {
+        let affected = choices.pick(&[THREE_IN_4, ALWAYS]);
+        let severity = choices.pick(&[ONE_IN_4, HALF, THREE_IN_4, THREE_IN_4]);
+
+        Self {
+            omit: unreliable(affected, severity, choices),
+            // A run has many writes and few faults, so higher odds would spend them early.
+            restart_writer: choices.pick(&[ONE_IN_32, ONE_IN_16]),
+            restart_receiver: choices.pick(&[NEVER, NEVER, ONE_IN_4]),
+            weights: Weights {
+                wait: choices.pick(&[2, 4, 4]),
+                restart: choices.pick(&[0, 0, 1]),
+                ..self.weights
+            },
             ..self
-        };
-        style.weigh(&[(Move::Wait, &[2, 4, 4]), (Move::Restart, &[0, 0, 1])], c)
+        }
     }
 
     /// A theme in which one operation stalls while others overtake it, and restarted nodes get old
     /// duplicates.
-    fn stale_messages(self, c: &mut SeededChoices) -> Self {
-        let style = Self {
-            omit: unreliable(c.pick(&[0, 16, 32, 64]), c.pick(&[32, 48]), c),
-            loss: 0,
+    fn stale_messages(self, choices: &mut SeededChoices) -> Self {
+        let affected = choices.pick(&[NEVER, ONE_IN_4, HALF, ALWAYS]);
+        let severity = choices.pick(&[HALF, THREE_IN_4]);
+
+        Self {
+            omit: unreliable(affected, severity, choices),
+            // A lost message cannot arrive late.
+            loss: NEVER,
             one_at_a_time: true,
-            clients: c.below(3) == 0,
-            copies: c.pick(&[0, 32, 64, 64, 64]),
-            echo: c.pick(&[0, 32, 64]),
-            batch: c.pick(&[Batch::Receiver, Batch::Origin, Batch::Origin]),
+            clients: choices.pick(&[true, false, false]),
+            copies: choices.pick(&[NEVER, HALF, ALWAYS, ALWAYS, ALWAYS]),
+            echo: choices.pick(&[NEVER, HALF, ALWAYS]),
+            batch: choices.pick(&[Batch::Receiver, Batch::Origin, Batch::Origin]),
             overtake: true,
-            restart_writer: c.pick(&[0, 0, 2]),
-            restart_receiver: c.pick(&[0, 32, 64]),
-            patience: c.pick(&[0, 0, 32]),
+            restart_writer: choices.pick(&[NEVER, NEVER, ONE_IN_32]),
+            restart_receiver: choices.pick(&[NEVER, HALF, ALWAYS]),
+            // The next call must start while the stalled one is still open.
+            patience: choices.pick(&[NEVER, NEVER, HALF]),
+            weights: Weights {
+                release: choices.pick(&[1, 2, 4]),
+                wait: choices.pick(&[0, 0, 2, 4]),
+                restart: choices.pick(&[0, 0, 1, 3]),
+                retry: choices.pick(&[0, 0, 1]),
+                ..self.weights
+            },
             ..self
-        };
-        let weights: [(_, &[u64]); 4] = [
-            (Move::Release, &[1, 2, 4]),
-            (Move::Wait, &[0, 0, 2, 4]),
-            (Move::Restart, &[0, 0, 1, 3]),
-            (Move::Retry, &[0, 0, 1]),
-        ];
-        style.weigh(&weights, c)
+        }
     }
 
     /// A theme in which each new leader is soon isolated together with some clients, so that no
     /// other node sees those clients' calls.
-    fn short_terms(self, c: &mut SeededChoices) -> Self {
+    fn short_terms(self, choices: &mut SeededChoices) -> Self {
         let outages = Outages::Leaders {
-            nth: c.pick(&[0, 1, 1, 1, 1, 1, 2]),
-            writes: c.below(5) != 0,
-            usual: c.pick(&[Term::Start, Term::Start, Term::Start, Term::Idle]),
-            steady: c.pick(&[40, 56]),
+            // The first type of broadcast usually asks for votes, and the second is the winner's.
+            nth: choices.pick(&[0, 1, 1, 1, 1, 1, 2]),
+            writes: choices.pick(&[false, true, true, true, true]),
+            usual: choices.pick(&[Term::Start, Term::Start, Term::Start, Term::Idle]),
+            // Such bugs need several short terms in a row.
+            steady: choices.pick(&[FIVE_IN_8, SEVEN_IN_8]),
         };
-        let style = Self {
-            echo: 0,
+
+        Self {
+            echo: NEVER,
             outages,
-            methods: &[Method::Cut, Method::Cut, Method::Cut, Method::Hold],
-            visitors: c.pick(&[1, 2, 2, 4]),
-            to_leader: 40,
-            reserve: c.pick(&[2, 3]),
+            // The isolated leader must keep running, to accept its visitors' calls.
+            methods: &[Method::Partition, Method::Partition, Method::Partition, Method::Hold],
+            visitors: choices.pick(&[1, 2, 2, 4]),
+            to_leader: FIVE_IN_8,
+            reserve: choices.pick(&[2, 3]),
+            weights: Weights { release: choices.pick(&[0, 1]), ..self.weights },
             ..self
-        };
-        style.weigh(&[(Move::Release, &[0, 1])], c)
+        }
     }
 
     /// A theme in which a working leader is replaced without noticing, and later gets the replies
     /// that it missed.
-    fn deposed_leaders(self, c: &mut SeededChoices) -> Self {
+    fn deposed_leaders(self, choices: &mut SeededChoices) -> Self {
         let outages = Outages::Leaders {
-            nth: c.pick(&[0, 1, 1, 1, 2]),
-            writes: c.below(2) == 0,
-            usual: c.pick(&[Term::Idle, Term::Answer, Term::Steps(4), Term::Steps(8)]),
-            steady: c.pick(&[0, 32]),
+            nth: choices.pick(&[0, 1, 1, 1, 2]),
+            writes: choices.pick(&[true, false]),
+            usual: choices.pick(&[Term::Idle, Term::Answer, Term::Steps(4), Term::Steps(8)]),
+            steady: choices.pick(&[NEVER, HALF]),
         };
-        let methods = if c.below(5) < 3 { &[Method::Hold] } else { self.methods };
-        let style = Self {
-            omit: c.pick(&[
+        // Holding keeps the replies for later, whereas a partition or a crash drops them.
+        let only_holds = choices.pick(&[true, true, true, false, false]);
+
+        Self {
+            omit: choices.pick(&[
                 Omit::Nothing,
                 Omit::Nothing,
-                Omit::Rounds { affected: 16, stalled: 32 },
+                Omit::Rounds { affected: ONE_IN_4, stalled: HALF },
             ]),
-            batch: c.pick(&[Batch::Receiver, Batch::Link]),
+            batch: choices.pick(&[Batch::Receiver, Batch::Link]),
             outages,
-            methods,
-            visitors: c.pick(&[0, 0, 1]),
-            late: c.pick(&[32, 64, 64]),
-            restart_writer: c.pick(&[0, 0, 0, 4]),
-            to_leader: 40,
-            reserve: c.pick(&[0, 1]),
+            methods: if only_holds { &[Method::Hold] } else { self.methods },
+            visitors: choices.pick(&[0, 0, 1]),
+            // The leader's requests must get out, or it has no replies to miss.
+            late: choices.pick(&[HALF, ALWAYS, ALWAYS]),
+            restart_writer: choices.pick(&[NEVER, NEVER, NEVER, ONE_IN_16]),
+            to_leader: FIVE_IN_8,
+            reserve: choices.pick(&[0, 1]),
+            weights: Weights { release: choices.pick(&[1, 2, 4]), ..self.weights },
             ..self
-        };
-        style.weigh(&[(Move::Release, &[1, 2, 4])], c)
+        }
     }
 
     /// A theme in which outages hit any node at any step. It suits protocols without leaders or
     /// broadcasts.
-    fn any_outages(self, c: &mut SeededChoices) -> Self {
-        let style = Self {
-            omit: Omit::Types { affected: c.pick(&[0, 8, 16]), each: c.pick(&[32, 64]) },
-            clients: c.below(4) == 0,
-            copies: c.pick(&[0, 0, 0, 16]),
-            outages: Outages::Anyone(c.pick(&[24, 48])),
-            visitors: c.pick(&[0, 1]),
-            late: c.pick(&[0, 32, 64]),
-            restart_writer: c.pick(&[0, 0, 4]),
+    fn any_outages(self, choices: &mut SeededChoices) -> Self {
+        Self {
+            omit: Omit::Types {
+                affected: choices.pick(&[NEVER, ONE_IN_8, ONE_IN_4]),
+                each: choices.pick(&[HALF, ALWAYS]),
+            },
+            clients: choices.pick(&[true, false, false, false]),
+            copies: choices.pick(&[NEVER, NEVER, NEVER, ONE_IN_4]),
+            // These limits leave time for a few calls between two outages.
+            outages: Outages::Anyone(choices.pick(&[24, 48])),
+            visitors: choices.pick(&[0, 1]),
+            late: choices.pick(&[NEVER, HALF, ALWAYS]),
+            restart_writer: choices.pick(&[NEVER, NEVER, ONE_IN_16]),
+            weights: Weights {
+                restart: choices.pick(&[0, 0, 1]),
+                outage: choices.pick(&[0, 1, 2]),
+                retry: choices.pick(&[0, 0, 0, 1]),
+                ..self.weights
+            },
             ..self
-        };
-        let weights: [(_, &[u64]); 3] =
-            [(Move::Restart, &[0, 0, 1]), (Move::Outage, &[0, 1, 2]), (Move::Retry, &[0, 0, 0, 1])];
-        style.weigh(&weights, c)
+        }
     }
 }
 
-/// Picks a rule for omitting messages. The rule usually targets broadcasts. Sometimes it targets
-/// message types instead, to also reach replies and messages forwarded along a chain.
-fn unreliable(affected: Odds, severity: Odds, c: &mut SeededChoices) -> Omit {
-    match c.below(10) {
+/// Picks a rule for omitting messages. The rule usually targets broadcasts. Three times in ten it
+/// targets message types instead, to also reach replies and messages forwarded along a chain.
+fn unreliable(affected: Odds, severity: Odds, choices: &mut SeededChoices) -> Omit {
+    match choices.below(10) {
         0..3 => Omit::Types { affected, each: severity },
         _ => Omit::Rounds { affected, stalled: severity },
     }
+}
+
+/// Returns the option that a random number selects, if each takes as many numbers as its weight.
+/// Returns `None` if the number is not below the sum of the weights.
+pub(super) fn weighted<T: Copy>(options: &[(T, u64)], mut number: u64) -> Option<T> {
+    for &(option, weight) in options {
+        if number < weight {
+            return Some(option);
+        }
+        number -= weight;
+    }
+    None
 }
