@@ -33,8 +33,8 @@ An agent adds a dose to a record on a web server (origin) with a conditional PUT
 if the record has changed. Watch a partition drop the reply, so that the agent resends the PUT,
 mistakes its own write for someone else's, and adds the dose again.
 
-  (`Again` is the retry timer, and `nth` counts the doses. A `cut` is a partition, which breaks the
-  connection under the reply.)";
+  (`Again` is the retry timer, and `nth` counts the doses. The partition breaks the connection
+  under the reply.)";
 
 const DUPLICATE: &str = "\
 3. A duplicate request pays twice

@@ -1,6 +1,7 @@
 //! Faults and their parameters.
 
 use super::place::Place;
+use super::set::fault_word;
 use super::table::FaultKind;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ impl FromStr for FaultKind {
 
     fn from_str(text: &str) -> Result<Self, String> {
         Self::named(text).ok_or_else(|| {
-            let names: Vec<&str> = Self::ALL.iter().map(|kind| kind.name()).collect();
+            let names: Vec<&str> = Self::ALL.iter().map(|kind| fault_word(kind.name())).collect();
             format!("unknown fault kind {text:?}: expected one of {}", names.join(", "))
         })
     }

@@ -8,6 +8,7 @@ use super::adversary::Host;
 use super::environment::Environment;
 use super::network::{Drawn, Fate, Late};
 use super::origin::OriginId;
+use crate::fault::set::fault_word;
 use crate::fault::{Address, FaultKind, Faults};
 use crate::trace::{EventKind, TraceEvent};
 use node::NodeId;
@@ -187,7 +188,7 @@ impl Environment {
         self.links.break_off(from, to, epoch);
         self.note(EventKind::Drop, to, origin, &(from, reason), |event| {
             (event.peer, event.nth) = (Some(from), nth);
-            event.text = format!("{reason}: {}", text());
+            event.text = format!("{}: {}", fault_word(reason), text());
         });
     }
 

@@ -7,6 +7,7 @@ use crate::search::Strategy;
 use std::fmt;
 use std::str::FromStr;
 use world::Seed;
+use world::parts::fault_words;
 
 /// Identifies one case of a scenario. This is the "seed" that a failure prints, and that `--seed`
 /// and `TRIBUNAL_SEED` accept. A token yields the same case as long as the code and the
@@ -37,7 +38,7 @@ impl SeedToken {
 
     /// Returns the flags of `explore` that run this case, for a campaign with this `narrow`.
     pub fn flags(self, narrow: &CaseOptions) -> Vec<String> {
-        let kinds = narrow.faults.map(|kinds| kinds.list(","));
+        let kinds = narrow.faults.map(|kinds| fault_words(kinds, ","));
         let flags = [
             ("--seed", Some(self.to_string())),
             ("--mutant", narrow.mutant.as_ref().map(ToString::to_string)),

@@ -8,6 +8,7 @@
 //! `Runner::is_in_focus` checks that a failure meets all of its requirements.
 
 use std::fmt;
+use world::parts::fault_words;
 use world::{FaultKind, Faults, TraceEvent};
 
 /// The failures that show a protocol's flaw. A signature is often not enough to tell them from
@@ -79,7 +80,7 @@ impl fmt::Display for Focus {
         match self.faults {
             None => {}
             Some(Faults::NONE) => f.write_str(", without faults")?,
-            Some(kinds) => write!(f, ", caused by {}", kinds.list(" or "))?,
+            Some(kinds) => write!(f, ", caused by {}", fault_words(kinds, " or "))?,
         }
 
         if let Some(role) = self.role {

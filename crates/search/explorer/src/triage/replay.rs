@@ -12,6 +12,7 @@ use crate::run::outcome::Outcome;
 use crate::run::traced::Traced;
 use checkers::Verdict;
 use std::path::Path;
+use world::parts::fault_word;
 use world::{Edge, Fault, Place};
 
 /// The most neighbors of one saved case to try.
@@ -156,7 +157,8 @@ fn search(
 /// Describes the first way in which a run has not done what its case says.
 fn drift(run: &Traced) -> Option<String> {
     let missed = |fault: &Fault| {
-        format!("fault {} ({}) finds no event at {}", fault.id, fault.kind.kind(), place(fault))
+        let kind = fault_word(fault.kind.kind().name());
+        format!("fault {} ({kind}) finds no event at {}", fault.id, place(fault))
     };
     run.drift.first().cloned().or_else(|| run.record.missed.first().map(missed))
 }

@@ -9,7 +9,7 @@ use crate::run::outcome::Record;
 use history::sort::SortIndirectly as _;
 use node::{NodeId, Set};
 use rustc_hash::{FxHashMap, FxHashSet};
-use world::parts::{Tag, nanos, split_history};
+use world::parts::{Tag, fault_word, nanos, split_history};
 use world::{Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// A machine's line counts as a repetition once it has appeared this often.
@@ -183,7 +183,7 @@ impl<'a> Narrator<'a> {
             EventKind::Ok => self.end_operation(event, format!("ok {text}")),
             EventKind::Fail => self.end_operation(event, format!("fail: {}", event.text)),
             EventKind::Lifted => {
-                let kind = self.cause(event).map(|fault| fault.kind.kind().name());
+                let kind = self.cause(event).map(|fault| fault_word(fault.kind.kind().name()));
                 let ended = kind.map_or(event.text.clone(), |name| name.replace('_', " "));
                 self.add_by_origin(event, format!("ended: {ended}"));
             }
