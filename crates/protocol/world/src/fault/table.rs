@@ -42,10 +42,13 @@ pub struct KindRow {
     pub description: &'static str,
 }
 
-/// Expands to a kind's entry in the list of the services' choices.
+/// Expands to a kind's entry in the list of the services' choices. An alias is the manual's word.
 macro_rules! choice {
-    (Never $name:literal) => {
+    (Never $($names:literal)+) => {
         ""
+    };
+    ($usage:ident $name:literal $alias:literal) => {
+        concat!(", ", $alias)
     };
     ($usage:ident $name:literal) => {
         concat!(", ", $name)
@@ -101,14 +104,14 @@ macro_rules! table {
         /// The error for a name that [`is_service_kind`] rejects.
         pub const NO_SERVICE_KIND: &str = concat!(
             "a service has no such fault: expected \"none\", or some of default",
-            $($(choice!($usage $name),)*)*
+            $($(choice!($usage $name $($alias)?),)*)*
         );
     };
 }
 
 table! {
     /// A kind of fault, without parameters. Each kind has the same name in case files, in
-    /// `--faults` and in reports.
+    /// `--faults` and in reports. The exception is a partition, which files store as `cut`.
     #[doc(alias = "nemesis")]
     enum FaultKind in Faults::of {
         Delay "delay", Default, stops: false,
