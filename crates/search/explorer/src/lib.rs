@@ -1,97 +1,110 @@
 //! Generates cases, runs and checks them, and shrinks failures into files that can be replayed.
 //!
-//! Implement [`Scenario`] to say what to try and what must hold. [`explore`] runs a campaign and
-//! returns a [`Report`]. [`AnyScenario`] shrinks a finding to a [`Counterexample`], which [`repro`]
-//! saves.
+//! Implement [`Scenario`] to say what to try and what must hold. [`explore`] searches it within a
+//! [`Budget`], and returns a [`Report`]. A failure is shrunk to a [`Counterexample`].
 //!
-//! # Source layout
-//!
-//! Each layer imports only those listed before it. The public API forces exceptions in four files:
-//! `run/engine.rs`, `case/erased.rs`, `generate/mod.rs` and `campaign/shard.rs`.
-//!
-//! | layer | contents |
-//! |---|---|
-//! | `run` | the terms of one run: [`scenario`], [`planted`], [`measure`], [`engine`] |
-//! | `case` | cases with their types erased, their runner, their TOML text, [`repro`] files |
-//! | [`generate`] | cases from a seed or from a fuzzer's bytes |
-//! | [`search`] | strategies that propose the next case |
-//! | [`mod@shrink`] | smaller cases with the same signature |
-//! | [`campaign`] | runs seeds: one, many on all cores, or shards on several machines |
-//! | `report` | presents results to people: counterexamples, [`story`], [`why`] |
-//! | `triage` | runs a failure again, to shrink, explain, replay or refit it |
-//! | [`any`] | all of the above behind one object-safe trait |
-//! | [`page`] | the data of a run's HTML page |
-//! | `subject` | what a test runner and the commands need from a protocol, a service or a store |
-//! | [`engines`] | `heap`, `madsim` and `real`, which run a typed case |
-//! | `erasure` | connects the erased scenario of `case` to the user's scenario and the engines |
-//!
-//! Only `run`, `engines` and `erasure` are generic over the node type. So a new protocol compiles
-//! its own world and checks, but no second generator, shrinker or parser.
+//! Tests use this crate through `tribunal`, whose own `explore` also replays, shrinks and saves
+//! their cases.
+
+// Source layout. Each layer imports only those listed before it. The public API forces exceptions
+// in `run/engine.rs`, `case/erased.rs`, `generate/mod.rs` and `campaign/shard.rs`.
+//
+// - `run`: the terms of one run, such as its scenario and the interface to its engine
+// - `case`: cases with their types erased, their runner, their TOML text, and their files
+// - `generate`: cases from a seed or from a fuzzer's bytes
+// - `search`: strategies that propose the next case
+// - `shrink`: smaller cases with the same signature
+// - `campaign`: runs seeds: one, many on all cores, or shards on several machines
+// - `report`: presents results to people: counterexamples, traces and explanations
+// - `triage`: runs a failure again, to shrink, explain, replay or refit it
+// - `any`: all of the above behind one object-safe trait
+// - `page`: the data of a run's HTML page
+// - `subject`: what a test runner and the commands need from a protocol, a service or a store
+// - `engines`: `heap`, `madsim` and `real`, which run a typed case
+// - `erasure`: connects the erased scenario of `case` to the user's scenario and the engines
+//
+// Only `run`, `engines` and `erasure` are generic over the node type. So a new protocol compiles
+// its own world and checks, but no second generator, shrinker or parser.
+//
+// An item with `doc(hidden)` is internal. One that is hidden only for `docsrs` is released, but no
+// test needs it. Hiding it everywhere would take it out of the API that `ci/check semver` protects.
 
 #[cfg(all(feature = "real", not(unix)))]
 compile_error!("the feature `real` needs a Unix system: it controls processes with signals");
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod any;
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod campaign;
 mod case;
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod engines;
 mod erasure;
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod generate;
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod page;
 mod report;
 mod run;
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod search;
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod shrink;
 #[doc(hidden)]
 pub mod subject;
 mod triage;
 
-pub use case::repro;
-#[doc(hidden)]
-pub use case::value::Data;
-#[doc(hidden)]
-pub use html_report::printable;
-#[doc(hidden)]
-pub use report::verbosity;
-#[doc(hidden)]
-pub use report::{invocation, json, output, unclaimed};
-pub use report::{story, why};
-#[doc(hidden)]
-pub use run::{abandon, focus::Focus, logs, signature, term::Term};
-pub use run::{engine, look, measure, planted, scenario};
-#[doc(hidden)]
-pub use triage::drafts::{self, Drafts};
+pub use any::{AnyScenario, Counterexample, Replay, Replayed};
+pub use campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, explore};
+pub use checkers::{Anomaly, Verdict};
+pub use generate::CaseOptions;
+pub use measure::{Metric, Sample, Unit};
+pub use planted::Planted;
+pub use repro::{ReproError, Status};
+pub use run::pending::Pending;
+pub use scenario::{CaseFor, ConfigOf, Expected, OpOf, Run, Scenario, Shape};
+pub use search::Strategy;
 
 /// For `#[serde(crate = …)]` in crates that depend on Tribunal alone.
 pub use serde;
 
-pub use any::{AnyScenario, Counterexample, Replay, Replayed, Rerun};
-pub use campaign::{
-    Broken, Budget, Finding, Progress, Report, SeedToken, Shard, Share, campaign_of, explore,
-    explore_shard, explore_while, merge, seed_of,
+// The parts from which the command line and other engines are built.
+#[cfg_attr(docsrs, doc(hidden))]
+pub use {
+    any::Rerun,
+    campaign::{Shard, Share, campaign_of, explore_shard, explore_while, merge, seed_of},
+    case::repro,
+    engine::Engine,
+    engines::heap::{Outcome, Record, judge, judge_recorded},
+    generate::{case_of_bytes, case_of_seed},
+    look::Seen,
+    report::{story, why},
+    repro::Repro,
+    run::{engine, look, measure, planted, scenario},
+    search::Swept,
+    shrink::{Effort, Shrunk, shrink},
+    why::Why,
 };
-pub use checkers::{Anomaly, Verdict};
-pub use engine::Engine;
-pub use engines::heap::{Outcome, Record, judge, judge_recorded};
+
+// For Tribunal's other crates.
 #[doc(hidden)]
-pub use generate::seeds::{batch_of, first_batch, is_scheduled};
-pub use generate::{CaseOptions, case_of_bytes, case_of_seed};
-pub use look::Seen;
-pub use measure::{Metric, Sample, Unit};
-pub use planted::Planted;
-pub use repro::{Repro, ReproError, Status};
-pub use run::pending::Pending;
-pub use scenario::{CaseFor, ConfigOf, Expected, OpOf, Run, Scenario, Shape};
-pub use search::{Strategy, Swept};
-pub use shrink::{Effort, Shrunk, shrink};
-pub use why::Why;
+pub use {
+    case::value::Data,
+    generate::seeds::{batch_of, first_batch, is_scheduled},
+    html_report::printable,
+    report::{invocation, json, output, unclaimed, verbosity},
+    run::{abandon, focus::Focus, logs, signature, term::Term},
+    triage::drafts::{self, Drafts},
+};
 
 // Earlier names.
+#[cfg_attr(docsrs, doc(hidden))]
 pub use engines::heap as judge;
 #[cfg(all(feature = "madsim", madsim))]
 #[doc(hidden)]
 pub use engines::madsim as simulated;
 #[cfg(all(feature = "real", unix, not(madsim)))]
+#[cfg_attr(docsrs, doc(hidden))]
 pub use engines::real;
 #[doc(hidden)]
 pub use {CaseOptions as Narrow, Counterexample as Exhibit};

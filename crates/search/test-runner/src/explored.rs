@@ -24,25 +24,25 @@ use world::parts::fault_words;
 
 /// The most neighbors that a test with slow runs tries for all of its saved cases.
 const MAX_SLOW_NEIGHBORS: usize = 32;
-/// The most findings of a system that get a story, which takes further runs.
+/// The most findings of a system that get a trace, which takes further runs.
 const MAX_STORIES: usize = 12;
 
-/// A finished campaign, with its first failure shrunk.
+/// A finished search, with its first failure shrunk.
 pub struct Explored {
-    /// The campaign's results.
+    /// The search's results.
     pub report: Report,
     /// The first failure, shrunk.
     pub exhibit: Option<Counterexample>,
-    /// The findings that directly follow the first, with their stories. They are not shrunk.
+    /// The findings that directly follow the first, with their traces. They are not shrunk.
     later: Vec<Counterexample>,
-    /// Saved cases that contradict their status, each with its story.
+    /// Saved cases that contradict their status, each with its trace.
     pub contradicted: Vec<String>,
     /// The replays of the subject's own saved cases.
     pub(crate) replayed: Vec<Replayed>,
     /// The problems in `contradicted` with cases that no test claims.
     #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
     pub(crate) unclaimed: Vec<String>,
-    /// The result for `merge`, if the campaign is a shard.
+    /// The result for `merge`, if the search is a shard.
     pub(crate) shard: Option<String>,
     files: Files,
     pub(crate) caller: Caller,
@@ -50,7 +50,7 @@ pub struct Explored {
     inside: page::Inside,
 }
 
-/// The files of a campaign's failures.
+/// The files of a search's failures.
 struct Files {
     drafts: AssertUnwindSafe<Drafts>,
     /// The drafts at the end of the search, by signature. The user has been told their paths.
@@ -67,7 +67,7 @@ impl Drop for Files {
     }
 }
 
-/// How a campaign runs, and what happens to its failure.
+/// How a search runs, and what happens to its failure.
 pub(crate) struct Plan {
     pub(crate) budget: Budget,
     /// The only shard to run.
@@ -90,13 +90,13 @@ pub(crate) struct Plan {
 }
 
 /// Replays the scenario's saved cases from the package's `tests/repros`, then searches for new
-/// failures. Call [`Explored::assert_holds`] on the result.
+/// failures. Call [`Explored::assert_holds`] on the result, as the example of [`Scenario`] does.
 pub fn explore<S: Scenario>(scenario: &S, budget: Budget) -> Explored {
     let new = if repro::in_ci() { Caller::Scenario(1).temporary_repros() } else { repro_dir() };
     explore_scenario(scenario, budget, repro_dir(), new)
 }
 
-/// Like [`explore`], with repros in a directory other than `tests/repros`.
+/// Like [`explore`], with saved cases in a directory other than `tests/repros`.
 pub fn explore_with<S: Scenario>(scenario: &S, budget: Budget, repros: &Path) -> Explored {
     explore_scenario(scenario, budget, repros.to_owned(), repros.to_owned())
 }
@@ -247,7 +247,7 @@ fn search(
     searched.unwrap_or_else(|| Ok(Report { interrupted: true, ..Report::empty(&subject.name()) }))
 }
 
-/// Runs the findings after the first again, for their stories and their anchors. Shrinking each
+/// Runs the findings after the first again, for their traces and their anchors. Shrinking each
 /// could take longer than the search.
 fn explain_later(
     failures: &Failures<'_>,
@@ -282,12 +282,12 @@ fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, kept: &[Finding])
     }
 }
 
-/// Replays a subject's saved cases, and returns a campaign that has not searched yet.
+/// Replays a subject's saved cases, and returns the result of a search without new cases.
 fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let (name, caller) = (subject.name(), plan.caller.clone());
     let (mut replayed, mut unclaimed) = (Vec::new(), Vec::new());
     let mut report = Report::empty(&name);
-    // A planted bug would change the verdicts of the saved cases.
+    // A mutant would change the verdicts of the saved cases.
     if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
         let paths: Vec<_> = plan.saved.iter().flat_map(|root| saved(&name, root)).collect();
         // The cases of closures are so quick that each can have all of its neighbors.
@@ -348,7 +348,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     }
 }
 
-/// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
+/// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several searches,
 /// `TRIBUNAL_CALL` restricts the seed to one of them.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
 fn alone(call: u32) -> Option<SeedToken> {
@@ -368,10 +368,10 @@ impl Explored {
     }
 
     /// Asserts that the scenario holds, and that its saved cases match their status. After a
-    /// sweep, it prints the bound that was exhausted.
+    /// systematic search, it prints the bound that was exhausted.
     ///
     /// # Panics
-    /// Otherwise. The message has the story of the shrunk case, and the file that it is saved in.
+    /// Otherwise. The message has the trace of the shrunk case, and the file that it is saved in.
     #[track_caller]
     pub fn assert_holds(&self) {
         self.files.are_kept.store(true, Ordering::Relaxed);
@@ -441,7 +441,7 @@ impl Explored {
             }
         }
 
-        // Another thread has found these in cases that come after the campaign's end.
+        // Another thread has found these in cases that come after the search's end.
         let name = self.caller.title(&self.report.scenario);
         for (signature, path) in unreported {
             let path = self.caller.shown(&path);
@@ -482,7 +482,7 @@ impl Explored {
         Reported { signature, source, saved: saved.ok(), text: lines.join("\n") }
     }
 
-    /// Asserts that a failure was found, as expected of a naive protocol or a planted bug.
+    /// Asserts that a failure was found, as expected of a known-bad protocol or a mutant.
     /// Nothing is saved.
     ///
     /// # Panics
@@ -517,7 +517,7 @@ impl Explored {
         self.files.drafts.replace(case)
     }
 
-    /// Formats the verdict and the story of a shrunk case.
+    /// Formats the verdict and the trace of a shrunk case.
     pub(crate) fn show(&self, exhibit: &Counterexample) -> Vec<String> {
         let title = explorer::story::title(&exhibit.scenario, exhibit.mutant.as_deref());
         [exhibit.headline_as(&self.caller.title(&title))]
@@ -590,7 +590,7 @@ impl Explored {
         } else if let Ok(path) = page::save(exhibit, inside, &again, pages) {
             lines.extend(details([format!("  view     {}", path.display())]));
         }
-        // Files saved in CI are discarded, so print the repro too.
+        // Files saved in CI are discarded, so print the case too.
         if repro::in_ci() {
             lines.push(exhibit.repro.clone());
         }

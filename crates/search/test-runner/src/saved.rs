@@ -16,7 +16,7 @@ pub(crate) fn package() -> PathBuf {
     std::env::var("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default()
 }
 
-/// Returns the directory of the package's repros.
+/// Returns the directory of the package's saved cases.
 pub(crate) fn repro_dir() -> PathBuf {
     package().join("tests/repros")
 }
@@ -26,7 +26,7 @@ pub(crate) fn shown(path: &Path) -> String {
     path.strip_prefix(package()).unwrap_or(path).display().to_string()
 }
 
-/// Returns a scenario's saved cases, without those of its planted bugs.
+/// Returns a scenario's saved cases, without those of its mutants.
 pub(crate) fn saved(name: &str, root: &Path) -> Vec<PathBuf> {
     let folder = repro::folder(root, name, None);
     let mut paths = repro::below(&folder);
@@ -45,7 +45,7 @@ pub(crate) struct Replayed {
     pub(crate) replay: Result<Replay, Error>,
     /// The number of its neighbors that were tried.
     pub(crate) tried: usize,
-    /// The neighbor that fails in its place, as an open repro.
+    /// The neighbor that fails in its place, as an open saved case.
     pub(crate) neighbor: Option<String>,
     /// How it has drifted, if it is fixed and passes.
     #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "no protocol has anchors"))]
@@ -72,7 +72,7 @@ impl Replayed {
         Self { path: path.to_owned(), shown, program, replay, tried, neighbor, drift }
     }
 
-    /// Saves the neighbor that fails in place of a fixed case, and adds its path to the story.
+    /// Saves the neighbor that fails in place of a fixed case, and adds its path to the trace.
     pub(crate) fn save_neighbor(&mut self, folder: &Path, show: impl Fn(&Path) -> String) {
         if let (Some(text), Ok(replay)) = (&self.neighbor, &mut self.replay)
             && replay.status == Status::Fixed
@@ -108,7 +108,7 @@ impl Replayed {
         }
     }
 
-    /// Like [`Self::problem`], with the story of a run that does not pass.
+    /// Like [`Self::problem`], with the trace of a run that does not pass.
     pub(crate) fn problem_with_story(&self) -> Option<String> {
         let problem = self.problem()?;
         Some(match &self.replay {
@@ -257,7 +257,7 @@ pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
 /// Replays every saved case in the package's `tests/repros`, each with the scenario that it names,
 /// and returns their number. Pass the list that your `main` passes to `tribunal::main`.
 ///
-/// Cases of services and stores are left to their own tests, and those of planted bugs are skipped.
+/// Cases of services and stores are left to their own tests, and those of mutants are skipped.
 ///
 /// # Panics
 /// See [`replay`]. Also if a case names none of the scenarios, as after a rename.

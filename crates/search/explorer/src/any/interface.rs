@@ -22,7 +22,8 @@ use world::{Mutant, Seed};
 /// The engine to run on. `None` selects the heap engine, the default in-process simulator.
 pub type On<'a> = Option<&'a Arc<dyn Engine>>;
 
-/// A [`Scenario`](crate::Scenario) of any type. Every scenario implements this trait.
+/// A [`Scenario`](crate::Scenario) of any type. Every scenario implements this trait, so a
+/// list of different ones is a `Vec<Box<dyn AnyScenario>>`.
 #[doc(alias = "DynScenario")]
 pub trait AnyScenario: Send + Sync {
     /// Returns the scenario's name.
@@ -34,16 +35,18 @@ pub trait AnyScenario: Send + Sync {
     /// Returns the scenario's [`Shape`].
     fn shape(&self) -> Shape;
 
-    /// Returns the id and description of each of the scenario's own planted bugs.
+    /// Returns the id and description of each of the scenario's own mutants.
     fn mutants(&self) -> Vec<(&'static str, &str)>;
 
-    /// Returns whether this build can run a planted bug, and not just list it.
+    /// Returns whether this build can run a mutant, and not just list it.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn is_built(&self, mutant: &str) -> bool;
 
-    /// Returns the verdict that a campaign should reach, with or without a planted bug.
+    /// Returns the verdict that a search should reach, with or without a mutant.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn expected(&self, mutant: Option<&Mutant>) -> Expected;
 
-    /// Runs a campaign.
+    /// Runs a search.
     fn explore(&self, budget: &Budget, progress: &Progress) -> Report;
 
     /// Runs one case without shrinking or saving it. Only the `narrow` and `except` fields of
@@ -51,15 +54,18 @@ pub trait AnyScenario: Send + Sync {
     /// takes more, because the strategy must run other cases to generate it.
     ///
     /// # Errors
-    /// If no campaign with this `narrow` has such a case.
+    /// If no search with this `narrow` has such a case.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String>;
 
     /// Runs the case that `seed` generates and describes its failure, after shrinking it if
     /// `shrinking` is set. Returns `None` if the case does not fail.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn exhibit(&self, seed: Seed, narrow: &CaseOptions, shrinking: bool) -> Option<Counterexample>;
 
     /// Like [`AnyScenario::exhibit`], but starts from a finding's case. Pass the `narrow` that the
-    /// finding's campaign ran with.
+    /// finding's search ran with.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn exhibit_finding(
         &self,
         finding: &Finding,
@@ -67,11 +73,12 @@ pub trait AnyScenario: Send + Sync {
         effort: Option<&Effort>,
     ) -> Option<Counterexample>;
 
-    /// Like [`AnyScenario::exhibit_finding`], for a finding of `report`. The repro records the seed
-    /// that finds the failure again.
+    /// Like [`AnyScenario::exhibit_finding`], for a finding of `report`. The saved case records the
+    /// seed that finds the failure again.
     ///
     /// # Errors
     /// If the case does not run the same way each time.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn try_exhibit(
         &self,
         report: &Report,
@@ -83,31 +90,35 @@ pub trait AnyScenario: Send + Sync {
     /// Replays a saved case on the heap engine. `path` is used only in messages.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
     fn replay(&self, path: &Path, text: &str) -> Result<Replay, ReproError>;
 
     /// Like [`AnyScenario::replay`], on the given engine.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn replay_on(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError>;
 
     /// Like [`AnyScenario::replay_on`], but never repeats the run to check for nondeterminism.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn replay_once(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError>;
 
     /// Like [`AnyScenario::replay`], but stops the run after `steps` steps.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn replay_within(&self, path: &Path, text: &str, steps: u64) -> Result<Replay, ReproError>;
 
     /// Shrinks a saved case. Returns `None` if it does not fail.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn shrink(
         &self,
         engine: On<'_>,
@@ -118,7 +129,8 @@ pub trait AnyScenario: Send + Sync {
     /// Like [`AnyScenario::shrink`], within the limits of `effort`.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn shrink_with(
         &self,
         engine: On<'_>,
@@ -128,32 +140,37 @@ pub trait AnyScenario: Send + Sync {
     ) -> Result<Option<Counterexample>, ReproError>;
 
     /// Updates a saved case after the code has changed. A fault that is tied to an event that no
-    /// longer happens is moved to a nearby event. Returns the new repro text.
+    /// longer happens is moved to a nearby event. Returns the text of the new file.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn refit(&self, engine: On<'_>, path: &Path, text: &str) -> Result<String, ReproError>;
 
     /// Explains why a saved case fails on the heap engine. Returns `None` if it does not fail.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
     #[doc(alias = "explain")]
+    #[cfg_attr(docsrs, doc(hidden))]
     fn why(&self, path: &Path, text: &str) -> Result<Option<Why>, ReproError>;
 
     /// Returns the nodes' states and logs after each step of a saved case, on the heap engine.
     ///
     /// # Errors
-    /// If `text` is not a repro of this scenario.
+    /// If `text` is not a saved case of this scenario.
     #[doc(alias = "inspect")]
+    #[cfg_attr(docsrs, doc(hidden))]
     fn look(&self, path: &Path, text: &str) -> Result<Vec<Seen>, ReproError>;
 
     /// Decodes a case from a fuzzer's bytes, and runs it.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn fuzz(&self, bytes: &[u8], narrow: &CaseOptions) -> Outcome;
 
     /// Decodes a case from a fuzzer's bytes, runs it, and shrinks and describes its failure.
-    /// Returns `None` if it does not fail. Save the resulting repro rather than the bytes, which
-    /// decode to a different case once the generator changes.
+    /// Returns `None` if it does not fail. Save the resulting case rather than the bytes,
+    /// which decode to a different case once the generator changes.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn exhibit_bytes(&self, bytes: &[u8], narrow: &CaseOptions) -> Option<Counterexample>;
 
     /// Returns the case that these bytes decode to, as TOML.
@@ -161,9 +178,11 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If the engine or the scenario rejects the case. That is a bug in the generator, or in a
     /// scenario whose `valid` rejects its own cluster.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn bytes_text(&self, bytes: &[u8], narrow: &CaseOptions) -> Result<String, String>;
 
     /// Returns the case that a seed generates, as TOML.
+    #[cfg_attr(docsrs, doc(hidden))]
     fn case_text(&self, seed: Seed, narrow: &CaseOptions) -> String;
 
     /// Returns the scenario's internal interface.

@@ -1,4 +1,4 @@
-//! The settings of a campaign, and its live progress.
+//! The settings of a search, and its live progress.
 
 use super::rank::Rank;
 use super::results::Finding;
@@ -22,7 +22,22 @@ const OUTSIDE_FOCUS: &str = "(outside the focus)";
 /// The entry that stands for [`Budget::past_replies`], for the same reason. It matches no failure.
 const PAST_REPLIES: &str = "(past replies)";
 
-/// The settings of a campaign: how many cases to run, and which.
+/// The settings of a search: how many cases to run, and which.
+///
+/// # Examples
+///
+/// A thousand cases with only crashes and partitions, which stop at the first failure:
+///
+/// ```
+/// # mod tribunal { pub mod prelude {
+/// #     pub use {explorer::{Budget, CaseOptions}, world::{FaultKind, Faults}};
+/// # } }
+/// use tribunal::prelude::*;
+///
+/// let faults = Faults::of(&[FaultKind::Crash, FaultKind::Cut]);
+/// let narrow = CaseOptions { faults: Some(faults), ..CaseOptions::default() };
+/// let budget = Budget { narrow, first: true, ..Budget::seeds(1_000) };
+/// ```
 #[doc(alias("config", "options"))]
 #[derive(Clone, Debug)]
 pub struct Budget {
@@ -35,7 +50,7 @@ pub struct Budget {
     pub only: Option<Seed>,
     /// The number from which all seeds derive. The default is a hash of the scenario's name.
     pub campaign: Option<u64>,
-    /// The restrictions on the generated cases, and the planted bug to enable, if any.
+    /// The restrictions on the generated cases, and the mutant to enable, if any.
     pub narrow: CaseOptions,
     /// The number of threads, which does not affect the report. By default the engine chooses; the
     /// heap engine uses one per core.
@@ -46,7 +61,7 @@ pub struct Budget {
     /// How cases are proposed.
     pub strategy: Strategy,
     /// Signatures of known failures to ignore. Such a failure neither changes the verdict nor stops
-    /// the campaign. It is listed in [`Report::known`](crate::Report::known). An entry of the form
+    /// the search. It is listed in [`Report::known`](crate::Report::known). An entry of the form
     /// `SIGNATURE ~ TEXT` matches only the failures whose message contains the text.
     pub except: Vec<String>,
 }
@@ -104,7 +119,7 @@ impl Budget {
         self.except.iter().filter(|entry| ![OUTSIDE_FOCUS, PAST_REPLIES].contains(&entry.as_str()))
     }
 
-    /// Returns the number that the campaign's seeds derive from.
+    /// Returns the number that the search's seeds derive from.
     pub(super) fn campaign_for(&self, scenario: &dyn Erased) -> u64 {
         self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
     }
@@ -117,7 +132,7 @@ impl Budget {
         if narrowed || self.only.is_some() { Strategy::Random } else { self.strategy }
     }
 
-    /// Returns the kinds of faults that the campaign's cases can have.
+    /// Returns the kinds of faults that the search's cases can have.
     pub(super) fn fault_kinds(&self, shape: &Shape) -> Faults {
         let engine = self.narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
         match self.narrow.max_faults {
@@ -142,7 +157,7 @@ impl Budget {
     }
 }
 
-/// Lets another thread watch a running campaign, and stop it.
+/// Lets another thread watch a running search, and stop it.
 #[derive(Debug, Default)]
 pub struct Progress {
     /// The number of cases finished.
@@ -154,7 +169,7 @@ pub struct Progress {
     /// One failing case per signature, added as soon as a thread finds it. The list is unordered,
     /// and an entry need not be the earliest case with its signature.
     pub found: Mutex<Vec<Finding>>,
-    /// Set this to stop the campaign. It still reports its results so far.
+    /// Set this to stop the search. It still reports its results so far.
     pub stop: AtomicBool,
 }
 

@@ -21,7 +21,8 @@ use std::time::{Duration, Instant};
 /// The most cases of a campaign that runs on one thread, if its engine has snapshots.
 const SHORT_CAMPAIGN: u64 = 10;
 
-/// Runs a campaign: searches a scenario for failures.
+/// Searches a scenario for failures, without shrinking or saving them. [`Scenario`] has an example
+/// of `tribunal::explore`, which does that too.
 pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) -> Report {
     run(scenario, budget, progress)
 }

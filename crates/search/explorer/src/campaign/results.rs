@@ -1,4 +1,4 @@
-//! The results of a campaign.
+//! The results of a search.
 
 use crate::case::repro::Repro;
 use crate::run::measure::Metric;
@@ -25,7 +25,7 @@ pub struct Tally {
 #[doc(alias = "failure")]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Finding {
-    /// The case's index in the campaign.
+    /// The case's index in the search.
     pub index: u64,
     /// The case's seed. To rerun the case, use [`Report::token`].
     pub seed: Seed,
@@ -40,7 +40,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Returns the text of a repro file for this finding's case, which is not shrunk.
+    /// Returns the text of the file that saves this finding's case, which is not shrunk.
     ///
     /// # Errors
     /// If the case was not kept.
@@ -84,12 +84,12 @@ impl fmt::Display for Broken {
     }
 }
 
-/// The result of a campaign.
+/// The result of a search.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// The scenario's name.
     pub scenario: String,
-    /// The planted bug, if any.
+    /// The mutant, if any.
     pub mutant: Option<String>,
     /// The number from which all seeds derive.
     pub campaign: u64,
@@ -111,9 +111,9 @@ pub struct Report {
     /// listed even if no case reached them.
     pub marks: BTreeMap<String, u64>,
     /// The marks that were first reached in the last tenth of the cases. They suggest that a longer
-    /// campaign would reach further marks. Empty if fewer than 100 cases ran.
+    /// search would reach further marks. Empty if fewer than 100 cases ran.
     pub late: Vec<String>,
-    /// The size of the sweep, if that was the strategy.
+    /// The size of the systematic search, if the strategy was [`Strategy::Sweep`].
     pub swept: Option<Swept>,
     /// The measurements, by name.
     pub metrics: BTreeMap<Cow<'static, str>, Metric>,
@@ -126,21 +126,21 @@ pub struct Report {
     pub findings: Vec<Finding>,
     /// The findings that [`Budget::except`](crate::Budget::except) ignored.
     pub known: Vec<Finding>,
-    /// The reasons why the campaign proves nothing, if any.
+    /// The reasons why the search proves nothing, if any.
     pub vacuous: Vec<String>,
-    /// The defect that aborted the campaign, if any.
+    /// The defect that aborted the search, if any.
     pub broken: Option<Broken>,
-    /// Whether the campaign was interrupted.
+    /// Whether the search was interrupted.
     pub interrupted: bool,
     /// The elapsed wall-clock time. No other field depends on this value.
     pub elapsed: Duration,
-    /// The expected verdict. With a planted bug, a violation is expected, unless the planted change
-    /// is a harmless one that serves as a control.
+    /// The expected verdict. With a mutant, a violation is expected, unless the mutant's change is
+    /// a harmless one that serves as a control.
     pub expected: Expected,
 }
 
 impl Report {
-    /// Returns the report of a campaign that has run no case.
+    /// Returns the report of a search that has run no case.
     #[doc(hidden)]
     pub fn empty(scenario: &str) -> Self {
         Self {
@@ -230,8 +230,8 @@ impl Report {
         kinds
     }
 
-    /// Summarizes a sweep in one sentence. Returns `None` if a case failed or had an unknown
-    /// verdict.
+    /// Summarizes a systematic search in one sentence. Returns `None` if a case failed or had an
+    /// unknown verdict.
     pub fn shown_by_sweep(&self) -> Option<String> {
         let green = self.verdict().holds() && self.known.is_empty();
         self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))

@@ -1,4 +1,4 @@
-//! Seed tokens: the seeds that failures print, which rerun one case of a campaign.
+//! Seed tokens: the seeds that failures print, which rerun one case of a search.
 
 use super::results::{Finding, Report};
 use crate::generate::CaseOptions;
@@ -17,12 +17,12 @@ use world::parts::fault_words;
 pub enum SeedToken {
     /// A random or scheduled case, written like `0x29`.
     Seed(Seed),
-    /// A case of a sweep, written like `sweep-417` or `sweep-417-0x7`.
+    /// A case of a systematic search, written like `sweep-417` or `sweep-417-0x7`.
     #[non_exhaustive]
     Swept {
-        /// The case's index in the campaign.
+        /// The case's index in the search.
         index: u64,
-        /// The number from which the campaign's seeds derive, or `None` for the scenario's default.
+        /// The number from which the search's seeds derive, or `None` for the scenario's default.
         campaign: Option<u64>,
     },
 }
@@ -36,7 +36,7 @@ impl SeedToken {
         Self::Swept { index: finding.index, campaign }
     }
 
-    /// Returns the flags of `explore` that run this case, for a campaign with this `narrow`.
+    /// Returns the flags of `explore` that run this case, for a search with this `narrow`.
     pub fn flags(self, narrow: &CaseOptions) -> Vec<String> {
         let kinds = narrow.faults.map(|kinds| fault_words(kinds, ","));
         let flags = [
@@ -53,8 +53,8 @@ impl SeedToken {
 }
 
 impl Report {
-    /// Returns the token that reruns a finding of this campaign. Unless the campaign was a sweep,
-    /// the token is just [`Finding::seed`].
+    /// Returns the token that reruns a finding of this search. Unless the search was systematic,
+    /// the token is just the finding's `seed`.
     pub fn token(&self, finding: &Finding) -> SeedToken {
         SeedToken::of(finding, &self.scenario, self.campaign, self.strategy)
     }

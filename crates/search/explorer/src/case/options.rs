@@ -1,11 +1,11 @@
-//! The options that all cases of a campaign share.
+//! The options that all cases of a search share.
 
 use crate::run::engine::Engine;
 use std::sync::Arc;
 use world::{Faults, Mutant};
 
-/// Restrictions on a campaign's cases. Also selects the engine that runs them, and the planted bug
-/// to enable.
+/// Restrictions on a search's cases. Also selects the engine that runs them, and the mutant to
+/// enable.
 #[doc(alias = "filter")]
 #[derive(Clone, Debug, Default)]
 pub struct CaseOptions {
@@ -15,7 +15,7 @@ pub struct CaseOptions {
     pub max_faults: Option<u16>,
     /// The maximum number of calls per case.
     pub max_calls: Option<u16>,
-    /// The planted bug.
+    /// The mutant.
     pub mutant: Option<Mutant>,
     /// The name of a checker whose findings are ignored, to see what the other checkers find. Only
     /// the heap engine supports this.

@@ -25,7 +25,7 @@ pub const REPRO_VERSION: u32 = 1;
 /// The maximum size of a repro file, in bytes.
 pub const MAX_BYTES: u64 = 16 << 20;
 
-/// Whether a repro's bug has been fixed.
+/// Whether a saved case's bug has been fixed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
@@ -112,13 +112,13 @@ pub struct CaseHeader {
     pub scenario: String,
 }
 
-/// An error reading or writing a repro.
+/// An error reading or writing a saved case.
 #[derive(Debug, Error)]
 pub enum ReproError {
     /// An I/O error.
     #[error("{}: {source}", path.display())]
     File {
-        /// The path of the repro.
+        /// The path of the file.
         path: PathBuf,
         /// The underlying error.
         source: std::io::Error,
@@ -126,7 +126,7 @@ pub enum ReproError {
     /// The content is invalid.
     #[error("{}: {reason}", path.display())]
     Text {
-        /// The path of the repro.
+        /// The path of the file.
         path: PathBuf,
         /// The location of the problem, and what was expected.
         reason: String,

@@ -1,4 +1,4 @@
-//! A failure as it is shown and saved: its size, its story and its repro.
+//! A failure as it is shown and saved: its size, its trace and its file.
 
 use super::story::words;
 use crate::campaign::{Report, SeedToken};
@@ -9,13 +9,13 @@ use std::path::Path;
 use world::parts::Tag;
 use world::{Seed, TraceEvent};
 
-/// A shrunk failing case, with its story and the text of its repro.
+/// A shrunk failing case, with its trace and the text of its file.
 #[doc(alias = "counterexample")]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Counterexample {
     /// The scenario's name.
     pub scenario: String,
-    /// The planted bug, if any.
+    /// The mutant, if any.
     pub mutant: Option<String>,
     /// The seed in the original case. To rerun that case, use [`Counterexample::token`].
     pub seed: Seed,
@@ -38,24 +38,24 @@ pub struct Counterexample {
     pub small_seed: Seed,
     /// The digest of the shrunk case's run.
     pub small_digest: u64,
-    /// The lines of the story.
+    /// The lines of the trace.
     pub story: Vec<String>,
     /// Every event of the shrunk case's run.
     pub events: Vec<TraceEvent>,
     /// The machines' names, for `events`.
     pub names: Vec<String>,
-    /// The text of the repro file.
+    /// The text of the file that saves the case.
     pub repro: String,
 }
 
 impl Counterexample {
-    /// Returns whether `path` is this case's repro, and not an older one with the same signature.
+    /// Returns whether `path` is this case's file, and not an older one with the same signature.
     pub fn is_saved_as(&self, path: &Path) -> bool {
         path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
             || repro::read(path).is_ok_and(|text| text == self.repro)
     }
 
-    /// Records in the repro the flags that find this failure again, from [`SeedToken::flags`].
+    /// Records in the text of its file the flags of `tribunal explore` that find it again.
     #[must_use]
     pub fn with_origin(self, flags: &[String]) -> Self {
         match repro::origin(&self.repro) {
@@ -72,7 +72,8 @@ impl Counterexample {
         Self { repro: self.repro.replacen(&repro::origin_lines(&flags), "", 1), ..self }
     }
 
-    /// Returns the seed that finds this failure again. `None` if it has no [`repro::origin`].
+    /// Returns the seed that finds this failure again. Returns `None` if no seed generates
+    /// its case, as for some finds of a fuzz target.
     pub fn token(&self) -> Option<SeedToken> {
         repro::origin(&self.repro)?.get(1)?.parse().ok()
     }
@@ -116,10 +117,10 @@ impl Counterexample {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Rerun {
-    /// The report of a campaign with only this case.
+    /// The report of a search with only this case.
     pub report: Report,
     /// The failure, not shrunk. `None` if the case passes, or its failure is a known one.
     pub exhibit: Option<Counterexample>,
-    /// The lines of the story, whatever the verdict.
+    /// The lines of the trace, whatever the verdict.
     pub story: Vec<String>,
 }

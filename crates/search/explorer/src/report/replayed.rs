@@ -19,7 +19,7 @@ pub enum Replayed {
     Drifted(String),
 }
 
-/// The result of replaying a repro.
+/// The result of replaying a saved case.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Replay {
     /// The status in the file.
@@ -30,7 +30,7 @@ pub struct Replay {
     pub outcome: Outcome,
     /// The digest in the file.
     pub expected_digest: String,
-    /// The lines of the story.
+    /// The lines of the trace.
     pub story: Vec<String>,
     /// Every event.
     pub events: Vec<TraceEvent>,
@@ -45,11 +45,11 @@ pub struct Checked {
     pub replay: Replay,
     /// The number of neighbors that were run.
     pub tried: usize,
-    /// The neighbor that fails, as an open repro.
+    /// The neighbor that fails, as an open saved case.
     pub neighbor: Option<String>,
     /// How a fixed case that passes has drifted.
     pub drift: Option<String>,
-    /// The tables that a repro of the case's own run would end with.
+    /// The tables with which the case's file would end, if it were saved now.
     pub tables: String,
     /// Why the case's pass shows nothing.
     #[serde(default)]
@@ -70,9 +70,9 @@ impl From<Replay> for Checked {
 }
 
 impl Replay {
-    /// Checks the replay against the repro's status. An open repro must fail with its signature. A
-    /// fixed one must pass with all of its faults injected, since passing would otherwise prove
-    /// nothing.
+    /// Checks the replay against the saved case's status. An open case must fail with its
+    /// signature. A fixed one must pass with all of its faults injected, since passing would
+    /// otherwise prove nothing.
     ///
     /// # Errors
     /// If the status does not match. The message says what to do.
@@ -137,7 +137,7 @@ pub(crate) const OTHER_PROCESSOR: &str = "it is from another processor";
 pub(crate) const NONDETERMINISM: &str = "nondeterminism";
 
 impl Replayed {
-    /// Compares a verdict with the failure that a repro was saved for.
+    /// Compares a verdict with the failure that a case was saved for.
     #[doc(hidden)]
     pub fn of<C>(repro: &Repro<C>, verdict: &Verdict) -> Self {
         match verdict {

@@ -1,4 +1,4 @@
-//! Measurements: samples in virtual time, and a histogram per metric over a campaign.
+//! Measurements: samples in virtual time, and a histogram per metric over a search.
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
-//! Planted bugs that a scenario defines itself. Each runs the scenario's usual cases on nodes that
+//! Mutants that a scenario defines itself. Each runs the scenario's usual cases on nodes that
 //! deliberately break one rule of the protocol.
 //!
-//! A case names its planted bug, so only the run itself differs. Campaigns, shrinking and repros
+//! A case names its mutant, so only the run itself differs. Searches, shrinking and saved cases
 //! need no special handling.
 
 use super::outcome::{Outcome, Record};
@@ -9,15 +9,15 @@ use super::shape::Expected;
 use super::watch::Watch;
 use world::Case;
 
-/// A variant of a protocol with one deliberate bug.
+/// A mutant that a scenario defines itself: its protocol with one rule broken.
 #[doc(alias = "mutant")]
 pub struct Planted<Op, Config> {
     /// The name used in commands and files. It must be a single identifier.
     pub id: &'static str,
     /// A one-line description.
     pub about: String,
-    /// The verdict that a campaign should reach. For a harmless change that serves as a control,
-    /// this is `Holds`.
+    /// The verdict that a search should reach. For a harmless change that serves as a control, this
+    /// is `Holds`.
     pub expected: Expected,
     pub(crate) run: Option<Run<Op, Config>>,
 }
@@ -47,7 +47,7 @@ impl<Op: 'static, Config: 'static> Planted<Op, Config> {
     }
 }
 
-/// Returns the error for a case that names an unknown planted bug.
+/// Returns the error for a case that names an unknown mutant.
 pub(crate) fn unknown_mutant(scenario: &str, id: &str) -> String {
     format!("{scenario} has no mutant {id:?}")
 }

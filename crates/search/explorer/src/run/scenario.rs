@@ -27,7 +27,9 @@ pub type CaseFor<S> = CaseOf<<S as Scenario>::Node>;
 
 /// A protocol, its workload, and the properties that must hold.
 ///
-/// Only `Node`, `name`, `op`, `cluster` and `check` are required.
+/// Only `Node`, `name`, `op`, `cluster` and `check` are required. [`shape`](Self::shape) chooses
+/// the faults, and [`invariant`](Self::invariant) and [`progress`](Self::progress) are further
+/// checks.
 ///
 /// # Examples
 ///
@@ -48,9 +50,14 @@ pub type CaseFor<S> = CaseOf<<S as Scenario>::Node>;
 /// #     fn on_message(&mut self, _: NodeId, _: (), _: &mut Cx<Self>) {}
 /// #     fn on_timer(&mut self, _: (), _: &mut Cx<Self>) {}
 /// # }
-/// use explorer::{Budget, Progress, Run, Scenario, Shape, Verdict, explore};
-/// use history::Outcome;
-/// use proptest::strategy::{Just, Strategy};
+/// # mod tribunal { pub mod prelude {
+/// #     pub use explorer::{Budget, Run, Scenario, Shape, Verdict};
+/// #     pub use {history::Outcome, proptest::strategy::{Just, Strategy}};
+/// #     pub fn explore(scenario: &impl Scenario, budget: Budget) -> explorer::Report {
+/// #         explorer::explore(scenario, &budget, &Default::default())
+/// #     }
+/// # } }
+/// use tribunal::prelude::*;
 ///
 /// struct Additions;
 ///
@@ -69,14 +76,14 @@ pub type CaseFor<S> = CaseOf<<S as Scenario>::Node>;
 ///     fn check(&self, run: &Run<Total>) -> Verdict {
 ///         let total: u64 = run.durable(NodeId(0)).iter().sum();
 ///         let operations = run.history().operations();
-///         match operations.iter().any(|op| matches!(op.outcome, Outcome::Ok(n) if *n > total)) {
-///             true => Verdict::violated("total", "lost write", "an acknowledged amount is gone"),
-///             false => Verdict::Holds,
+///         if operations.iter().any(|op| matches!(op.outcome, Outcome::Ok(sum) if *sum > total)) {
+///             return Verdict::violated("total", "lost write", "an acknowledged amount is gone");
 ///         }
+///         Verdict::Holds
 ///     }
 /// }
 ///
-/// explore(&Additions, &Budget::seeds(50), &Progress::default()).assert_holds();
+/// explore(&Additions, Budget::seeds(50)).assert_holds();
 /// ```
 pub trait Scenario: Send + Sync + 'static {
     /// The protocol under test.
@@ -141,12 +148,12 @@ pub trait Scenario: Send + Sync + 'static {
         None
     }
 
-    /// Returns a node's name in stories, such as "coordinator" or "p1".
+    /// Returns a node's name in traces, such as "coordinator" or "p1".
     fn role(&self, _nodes: &[ConfigOf<Self>], node: NodeId) -> String {
         node.to_string()
     }
 
-    /// Returns the protocol's notation. A story's legend explains the terms that it uses.
+    /// Returns the protocol's notation. A trace's legend explains the terms that it uses.
     #[doc(hidden)]
     fn story_terms(&self) -> &'static [Term] {
         &[]
@@ -169,8 +176,8 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn vary_case(&self, _case: &mut CaseFor<Self>) {}
 
-    /// Returns the seed of a campaign's case, if the scenario has planned that one. Otherwise
-    /// returns its index among the other cases.
+    /// Returns the seed of a search's case, if the scenario has planned that one. Otherwise returns
+    /// its index among the other cases.
     #[doc(hidden)]
     fn planned_seed(&self, index: u64) -> Result<world::Seed, u64> {
         Err(index)
@@ -205,7 +212,7 @@ pub trait Scenario: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Returns whether three in four of a campaign's cases should be scheduled, instead of half.
+    /// Returns whether three in four of a search's cases should be scheduled, instead of half.
     #[doc(hidden)]
     fn favors_scheduler(&self) -> bool {
         false
@@ -308,7 +315,8 @@ pub trait Scenario: Send + Sync + 'static {
         check.install(world);
     }
 
-    /// Returns the scenario's own planted bugs. One of them runs when a case names it.
+    /// Returns the scenario's own mutants. One of them runs when a case names it. Generic mutants,
+    /// such as a dropped `force`, need no entry here.
     fn mutants(&self) -> &[Planted<OpOf<Self>, ConfigOf<Self>>] {
         &[]
     }
@@ -334,13 +342,13 @@ pub trait Scenario: Send + Sync + 'static {
         Verdict::Holds
     }
 
-    /// Takes measurements from a run that holds. The campaign collects them in histograms.
+    /// Takes measurements from a run that holds. The search collects them in histograms.
     fn measure(&self, _run: &Run<Self::Node>) -> Vec<Sample> {
         Vec::new()
     }
 
     /// Returns the work in progress that should end soon, such as transactions in doubt or orphaned
-    /// locks. A campaign polls this every few virtual milliseconds in some runs, and keeps a
+    /// locks. A search polls this every few virtual milliseconds in some runs, and keeps a
     /// histogram of how long each item was pending.
     fn pending(&self, _scene: &dyn ClusterView<Self::Node>) -> Vec<Pending> {
         Vec::new()
@@ -403,7 +411,7 @@ impl<N: Node> Run<'_, N> {
     /// Returns the number of operations, and the number that succeeded.
     pub fn counts(&self) -> (u32, u32) {
         let operations = self.history().operations();
-        let ok = operations.iter().filter(|o| matches!(o.outcome, Outcome::Ok(_))).count();
+        let ok = operations.iter().filter(|op| matches!(op.outcome, Outcome::Ok(_))).count();
         (operations.len() as u32, ok as u32)
     }
 

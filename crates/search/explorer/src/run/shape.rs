@@ -3,7 +3,7 @@
 use std::time::Duration;
 use world::{Case, FaultKind, Faults};
 
-/// The verdict that a scenario's campaign should reach.
+/// The verdict that a scenario's search should reach.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Expected {
     /// The protocol is correct, so no violation should be found.
@@ -15,6 +15,24 @@ pub enum Expected {
 
 /// The size of cases, their faults and their deadlines. Set the fields that you need, and add
 /// `..Shape::default()`.
+///
+/// # Examples
+///
+/// Five nodes that must survive every kind of fault except damaged disks, and recover within five
+/// seconds:
+///
+/// ```
+/// # mod tribunal { pub mod prelude { pub use {explorer::Shape, world::{FaultKind, Faults}}; } }
+/// use std::time::Duration;
+/// use tribunal::prelude::*;
+///
+/// let shape = Shape {
+///     nodes: 5,
+///     faults: Faults::ALL.without(Faults::of(&[FaultKind::BitRot])),
+///     deadline: Duration::from_secs(5),
+///     ..Shape::default()
+/// };
+/// ```
 #[doc(alias("config", "settings"))]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Shape {
@@ -30,8 +48,8 @@ pub struct Shape {
     pub plan: u16,
     /// The kinds of faults that the protocol must survive.
     pub faults: Faults,
-    /// Whether random cases include [`FaultKind::Reboot`]. The default search, sweeps and fuzz
-    /// targets have other cases too, which use reboots whenever `faults` allows them.
+    /// Whether random cases include [`FaultKind::Reboot`]. The default search, the systematic one
+    /// and fuzz targets have other cases too, which use reboots whenever `faults` allows them.
     pub reboots: bool,
     /// Whether some cases use ordered connections instead of datagrams.
     pub streams: bool,
@@ -57,18 +75,19 @@ pub struct Shape {
     /// Whether the protocol needs a bound on message delays, including time spent on disk syncs and
     /// in queues. Only the heap engine guarantees such a bound, so `explore` refuses other engines.
     pub synchronous: bool,
-    /// The marks (named points in the protocol's code) that a campaign of 1,000 cases or more must
+    /// The marks (named points in the protocol's code) that a search of 1,000 cases or more must
     /// reach. If it misses one, its verdict is unknown.
     pub marks: &'static [&'static str],
-    /// The names (first words) of unimportant messages, such as heartbeats. A long story omits
+    /// The names (first words) of unimportant messages, such as heartbeats. A long trace omits
     /// these before anything else.
     pub noise: &'static [&'static str],
-    /// The verdict that a campaign should reach.
+    /// The verdict that a search should reach.
     pub expected: Expected,
 }
 
 impl Default for Shape {
-    /// Returns a shape with three nodes, four clients and every kind of fault.
+    /// Returns a shape with three nodes, four clients, 20 calls and every kind of fault. Faults
+    /// last for up to 2 s, and the cluster then has 20 s to recover.
     fn default() -> Self {
         Self {
             nodes: 3,

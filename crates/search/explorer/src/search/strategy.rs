@@ -3,12 +3,12 @@
 use crate::generate::seeds::POOL_CASES;
 use std::str::FromStr;
 
-/// A method of choosing a campaign's cases.
+/// A method of choosing a search's cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Strategy {
     /// Mixes random cases with scheduled ones, whose faults and calls are chosen during the run in
     /// response to its events. The first 128 cases are all random. Up to case 2,048, half are
-    /// random, and after that a third. A service's campaign skips the first 128.
+    /// random, and after that a third. A service's search skips the first 128.
     #[default]
     Portfolio,
     /// Generates each case independently from its seed.
@@ -25,9 +25,9 @@ pub enum Strategy {
     /// An alias of [`Strategy::Portfolio`].
     #[deprecated(note = "use `Portfolio`")]
     Lanes,
-    /// Tries every schedule of a few small workloads: first those with one deviation (a fault or a
-    /// reordered delivery), then those with two, and then those with three. The campaign ends when
-    /// all have run.
+    /// A systematic search. It tries every schedule of a few small workloads: first those with one
+    /// deviation (a fault or a reordered delivery), then those with two, and then those with three.
+    /// The search ends when all have run.
     Sweep,
 }
 
@@ -77,7 +77,7 @@ pub(super) const RANDOM_PREFIX: u64 = POOL_CASES;
 const EVEN_SHARE: u64 = 2048;
 
 impl Strategy {
-    /// Returns the number of random cases at the start of a campaign.
+    /// Returns the number of random cases at the start of a search.
     pub(crate) fn random_prefix(self) -> u64 {
         match self {
             Self::Random => u64::MAX,
@@ -86,7 +86,7 @@ impl Strategy {
         }
     }
 
-    /// Returns how many of a campaign's first `cases` cases are random.
+    /// Returns how many of a search's first `cases` cases are random.
     pub fn drawn_at_random(self, cases: u64) -> u64 {
         let prefix = cases.min(self.random_prefix());
         if matches!(self, Self::Random | Self::Sweep) {
