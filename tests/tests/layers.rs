@@ -118,7 +118,7 @@ fn service_is_layered() {
 fn the_execution_of_a_service_is_layered() {
     let base = ["images", "secrets", "state", "findings"];
     let jobs = ["machines", "calls", "scheduler", "faults", "planning", "story"];
-    let entrances = ["driver", "final_checks", "solo", "run"];
+    let entrances = ["driver", "final_checks", "solo", "run", "first_run"];
     assert_layered("linux/service::execution", &[&base[..], &jobs, &entrances].concat(), &[]);
 }
 

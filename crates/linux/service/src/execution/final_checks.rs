@@ -11,6 +11,9 @@
 use super::calls::clients::Ending;
 use super::findings::panics::{self, block_on};
 use super::state::agenda::Due;
+use super::state::clients::Clients;
+use super::state::input::Input;
+use super::state::topology::Topology;
 use super::state::{SharedRun, State};
 use crate::connections;
 use crate::evidence::liveness::{Excuse, FinalCheck, Suspicion};
@@ -19,13 +22,12 @@ use crate::kinds::ALL_KINDS;
 use crate::protocol::Patience;
 use crate::scenario::config::Rule;
 use crate::scenario::timing::FINISH_TIMEOUT;
-use crate::workload::{Client, Request, Workload};
+use crate::workload::{Request, Workload};
 use checkers::{Anomaly, Verdict};
 use explorer::Data;
 use explorer::output::one_line;
 use explorer::story::plural;
 use kernel::{Abandoned, control};
-use node::NodeId;
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::TestRunner;
 use std::collections::BTreeSet;
@@ -50,25 +52,26 @@ const FIRST_WAIT: Duration = Duration::from_millis(2);
 impl SharedRun {
     /// Makes the checks that apply to this run, whose body has ended with `verdict`.
     pub(super) async fn make_final_checks(&self, verdict: &Verdict) {
-        if !self.state().has_final_checks() {
+        if !has_final_checks(&self.state()) {
             return;
         }
-        let is_control = self.state().omitted() == ALL_KINDS;
+        let is_control = self.state().binding.omitted() == ALL_KINDS;
         if !verdict.holds() && !is_control {
             return;
         }
 
         self.state().close_trace(verdict);
         self.end_scripted_faults();
-        self.state().heal_now();
-        let is_calm = |state: &State| state.faults.healed && !state.membership.is_changing();
+        heal_now(&mut self.state());
+        let is_calm =
+            |state: &State| state.faults.is_healed() && !state.topology.membership.is_changing();
         self.until(|state| is_calm(state) && state.clients.working == 0).await;
 
         // A control must show whether its server also answers once the body has ended.
         if is_control {
-            self.state().answers.confirmed.clear();
+            self.state().clients.answers.confirmed.clear();
         }
-        let is_patient = self.state().patience() != Patience::None;
+        let is_patient = self.state().binding.patience() != Patience::None;
         let connections = control::connection_count();
 
         let mut suspicion = None;
@@ -80,7 +83,7 @@ impl SharedRun {
             let limit = if is_patient { limit } else { limit.min(BRIEF) };
             suspicion = self.check_connections(connections, limit).await;
         }
-        self.state().answers.found.suspicion = suspicion;
+        self.state().clients.answers.found.suspicion = suspicion;
     }
 
     /// Asks the servers that have not answered since the heal, and repeats the calls that have hung
@@ -91,33 +94,33 @@ impl SharedRun {
 
         let ends = ROUND_ENDS_S.map(Duration::from_secs);
         for (round, end) in ends.into_iter().filter(|end| *end <= limit).enumerate() {
-            if self.state().has_all_answers() {
+            if Checks::of(&self.state()).has_all_answers() {
                 return None;
             }
 
             // One request is usually enough.
             if round == 1 {
-                asked = self.state().probes();
+                asked = Checks::of(&self.state()).probes();
             }
             let end = began + nanos(end);
-            let calls = self.state().next_round(&asked);
+            let calls = Checks::of(&self.state()).next_round(&asked);
             self.ask(calls, end);
 
             self.state().faults.recovered_at = end;
-            let answered = self.until(State::has_all_answers);
+            let answered = self.until(|state| Checks::of(state).has_all_answers());
             _ = timeout(Duration::from_nanos(end.saturating_sub(kernel::now())), answered).await;
         }
 
         let state = &mut *self.state();
-        let suspicion = state.describe_silence(&asked, limit)?;
-        state.answers.found.has_silence = true;
+        let suspicion = Checks::of(state).describe_silence(&asked, limit)?;
+        state.clients.answers.found.has_silence = true;
         Some(suspicion)
     }
 
     /// Makes these calls at once on a client's machine, and records those that end by the time
     /// `end`. They get a thread, because a client's code may block.
     fn ask(&self, calls: Vec<Call<Data>>, end: u64) {
-        let machine = self.state().clients.machines[0];
+        let machine = self.state().topology.clients()[0];
         let Some(workload) = self.state().clients.workload.clone() else { return };
 
         let shared = self.clone();
@@ -134,10 +137,8 @@ impl SharedRun {
     }
 
     async fn probe(self, workload: Workload, call: Call<Data>) {
-        let nodes = (0..self.state().names.len() as u16).map(NodeId);
-        let servers = nodes.map(|node| self.address(node)).collect();
-        let client = Client { id: call.client, server: self.address(call.to), servers };
-        let id = self.state().script.take_id();
+        let client = self.client_for(call.client, call.to);
+        let id = self.state().clients.take_id();
 
         let start = kernel::now();
         let result = (workload.ask)(Request { id, attempt: 1, client }, &call.op).await;
@@ -147,10 +148,10 @@ impl SharedRun {
 
         let mut state = self.state();
         if ending == Ending::Answered {
-            state.answers.confirmed.insert(call.to);
+            state.clients.answers.confirmed.insert(call.to);
         }
         if ending != Ending::Hung {
-            state.answers.hung.remove(&call.id);
+            state.clients.answers.hung.remove(&call.id);
         }
         state.notify();
     }
@@ -162,7 +163,7 @@ impl SharedRun {
 
         let mut wait = FIRST_WAIT;
         loop {
-            let mut kept = self.state().abandoned_by_clients(count);
+            let mut kept = Checks::of(&self.state()).abandoned_by_clients(count);
             if kept.is_empty() {
                 return None;
             }
@@ -170,7 +171,7 @@ impl SharedRun {
             let left = Duration::from_nanos(end.saturating_sub(kernel::now()));
             if left.is_zero() {
                 kept.retain(|connection| connection.is_known);
-                return self.state().describe_abandoned(&kept, limit);
+                return Checks::of(&self.state()).describe_abandoned(&kept, limit);
             }
             sleep(wait.min(left)).await;
             wait *= 2;
@@ -178,52 +179,61 @@ impl SharedRun {
     }
 }
 
-impl State {
-    fn has_final_checks(&self) -> bool {
-        let has_calls = self.case.as_ref().is_some_and(|case| !case.calls.is_empty());
-        has_calls
-            && self.clients.workload.is_some()
-            && !self.options.client_kind.is_system()
-            && self.settings().follows(Rule::FinalChecks)
-            && self.wrong.is_none()
-            && !panics::has_failed()
-            && self.overtime.is_none()
-    }
+/// Returns whether a run gets the checks. One that has failed or is out of time needs none.
+fn has_final_checks(State { input, clients, findings, .. }: &State) -> bool {
+    !input.calls().is_empty()
+        && clients.workload.is_some()
+        && !input.is_system()
+        && input.follows(Rule::FinalChecks)
+        && !findings.has_verdict()
+        && !panics::has_failed()
+        && !findings.is_in_overtime()
+}
 
-    /// Ends the generated faults, if the body has not waited for that.
-    fn heal_now(&mut self) {
-        if !self.faults.healed {
-            self.agenda.cancel(|due| matches!(due, Due::Act(Act::Heal)));
-            self.agenda.add(kernel::now(), Due::Act(Act::Heal));
-            control::interrupt();
-        }
+/// Ends the generated faults, if the body has not waited for that.
+fn heal_now(State { faults, agenda, .. }: &mut State) {
+    if !faults.is_healed() {
+        agenda.cancel(|due| matches!(due, Due::Act(Act::Heal)));
+        agenda.add(kernel::now(), Due::Act(Act::Heal));
+        control::interrupt();
+    }
+}
+
+/// The parts of a run that decide which requests to make, and what their results mean.
+struct Checks<'a> {
+    input: &'a Input,
+    topology: &'a Topology,
+    clients: &'a Clients,
+}
+
+impl<'a> Checks<'a> {
+    fn of(State { input, topology, clients, .. }: &'a State) -> Self {
+        Self { input, topology, clients }
     }
 
     /// Returns whether the check of recovery waits for nothing more.
     fn has_all_answers(&self) -> bool {
         // A machine may stay down or away, and the clients' own code may need it.
-        let has_lost = (0..self.machines.len() as u16).any(|node| self.is_gone(NodeId(node)));
-        has_lost || self.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
-    }
-
-    fn calls(&self) -> &[Call<Data>] {
-        self.case.as_ref().map_or(&[], |case| &case.calls)
+        let has_lost = self.topology.nodes().any(|node| self.topology.is_gone(node));
+        has_lost || self.clients.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
     }
 
     /// Returns the calls that still hang, on servers that have answered others.
     fn hung_calls(&self) -> Vec<Call<Data>> {
         let is_hung = |call: &&Call<Data>| {
-            self.answers.hung.contains(&call.id) && self.answers.last.contains_key(&call.to)
+            self.clients.answers.hung.contains(&call.id)
+                && self.clients.answers.last.contains_key(&call.to)
         };
-        self.calls().iter().filter(is_hung).take(MAX_SHAPES).cloned().collect()
+        self.input.calls().iter().filter(is_hung).take(MAX_SHAPES).cloned().collect()
     }
 
     /// Returns the calls of a round. Without `probes`, a server gets its last answered one again.
     fn next_round(&self, probes: &[Call<Data>]) -> Vec<Call<Data>> {
         let mut calls = self.hung_calls();
-        for server in self.answers.unconfirmed() {
-            let is_last = |call: &&Call<Data>| self.answers.last.get(&server) == Some(&call.id);
-            let last = self.calls().iter().find(is_last).filter(|_| probes.is_empty());
+        for server in self.clients.answers.unconfirmed() {
+            let is_last =
+                |call: &&Call<Data>| self.clients.answers.last.get(&server) == Some(&call.id);
+            let last = self.input.calls().iter().find(is_last).filter(|_| probes.is_empty());
             // A new id, because the end of such a call says nothing about one that has hung.
             let anew = |call: &Call<Data>| Call { id: u32::MAX, to: server, ..call.clone() };
             calls.extend(probes.iter().chain(last).map(anew));
@@ -254,9 +264,11 @@ impl State {
     /// Returns calls of all shapes: those of the case, and then those that its strategy can draw.
     fn probes(&self) -> Vec<Call<Data>> {
         let seen = &mut BTreeSet::new();
-        let mut probes = self.by_shape(self.calls().iter().cloned(), seen);
+        let mut probes = self.by_shape(self.input.calls().iter().cloned(), seen);
 
-        if let Some((workload, first)) = self.clients.workload.as_ref().zip(self.calls().first()) {
+        if let Some((workload, first)) =
+            self.clients.workload.as_ref().zip(self.input.calls().first())
+        {
             let strategy = (workload.ops)();
             let runner = &mut TestRunner::deterministic();
             let ops = (0..DRAWS).filter_map(|_| strategy.new_tree(runner).ok());
@@ -270,8 +282,8 @@ impl State {
     fn abandoned_by_clients(&self, count: usize) -> Vec<Abandoned> {
         let mut kept = control::abandoned_connections(count);
         kept.retain(|Abandoned { server, client, .. }| {
-            let is_client = *client == kernel::Id::TEST || self.clients.machines.contains(client);
-            is_client && self.machines.iter().any(|machine| machine.id == *server)
+            let is_client = *client == kernel::Id::TEST || self.topology.clients().contains(client);
+            is_client && self.topology.node_of(*server).is_some()
         });
         kept
     }
@@ -286,7 +298,7 @@ impl State {
         };
         let during = format!("for {} s at the end of the case", time.as_secs());
 
-        let silent = self.answers.unconfirmed();
+        let silent = self.clients.answers.unconfirmed();
         let Some(server) = silent.first() else {
             let hung = self.hung_calls();
             let message =
@@ -296,8 +308,8 @@ impl State {
         };
 
         // The test's code may send every call to one address, whatever the case has chosen.
-        let is_everyone = self.answers.last.keys().eq(&silent);
-        let who = if is_everyone { "the service".to_owned() } else { self.name(*server) };
+        let is_everyone = self.clients.answers.last.keys().eq(&silent);
+        let who = if is_everyone { "the service".to_owned() } else { self.topology.name(*server) };
         let message =
             format!("{who} has stopped answering: {during}, it answered none of {}", list(asked));
         Some(self.suspect(FinalCheck::Recovery, message, Excuse::AllWait))
@@ -308,20 +320,21 @@ impl State {
         let server = leaked.or(kept.first())?.server;
 
         let own = Vec::from_iter(kept.iter().filter(|connection| connection.server == server));
-        let clients = BTreeSet::from_iter(own.iter().map(|own| self.peer_name(own.client)));
+        let clients =
+            BTreeSet::from_iter(own.iter().map(|own| self.topology.peer_name(own.client)));
         let mut clients = Vec::from_iter(clients).join(", ");
         if let Some(last_comma) = clients.rfind(',') {
             clients.replace_range(last_comma..=last_comma, " and");
         }
         let message = format!(
             "{} keeps {} open, {} s after {clients} left",
-            self.peer_name(server),
+            self.topology.peer_name(server),
             plural(own.len(), "connection"),
             time.as_secs_f64(),
         );
         let excuse = match leaked {
             Some(_) => Excuse::Nothing,
-            None => Excuse::SomeWait(self.answers.silent.clone()),
+            None => Excuse::SomeWait(self.clients.answers.silent.clone()),
         };
         Some(self.suspect(FinalCheck::Abandoned, message, excuse))
     }
@@ -332,12 +345,12 @@ impl State {
              trace. If it is intended, set `allow_unchecked = [{:?}]`",
             check.name()
         );
-        let shapes = self.by_shape(self.calls().iter().cloned(), &mut BTreeSet::new());
+        let shapes = self.by_shape(self.input.calls().iter().cloned(), &mut BTreeSet::new());
         Suspicion {
             anomaly: Anomaly::new("progress", check.class(), message),
             excuse,
             shapes: shapes.iter().map(|call| call.id).collect(),
-            servers: self.answers.last.keys().copied().collect(),
+            servers: self.clients.answers.last.keys().copied().collect(),
         }
     }
 }

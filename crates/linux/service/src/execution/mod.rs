@@ -1,15 +1,17 @@
 //! Runs one case on the simulated kernel.
 //!
 //! Start with `run`, which leads from the first event to the verdict. A run's tasks share one
-//! `State`. `state` has its data, and each module above that adds the methods for one job to it.
+//! `State`, whose parts each own one subject, such as the machines or the faults. The modules above
+//! `state` each do one job with those parts.
 //!
-//! A module imports only those of lower layers. Through `State`, it can still call any method.
+//! A module imports only those of lower layers. A step that coordinates several parts is a method
+//! of `State`, which any module can call.
 //!
 //! | layer | module | job |
 //! |---|---|---|
 //! | 1 | `images` | loads the container images of the process's trial |
 //! | 1 | `secrets` | masks secrets in everything that leaves a run |
-//! | 2 | `state` | holds the data of a run |
+//! | 2 | `state` | holds the parts of a run, and their invariants |
 //! | 3 | `findings` | collects evidence, panics and the limitations that a run has hit |
 //! | 4 | `machines` | starts the machines under test, and handles their exits |
 //! | 4 | `calls` | makes the calls, and records the history |
@@ -21,12 +23,14 @@
 //! | 7 | `final_checks` | checks that a Rust test's servers are not stuck |
 //! | 7 | `solo` | runs a test that is its own client |
 //! | 8 | `run` | runs the body, and gives the verdict |
+//! | 9 | `first_run` | runs the body without a case, to learn what it declares |
 
 mod calls;
 pub(crate) mod driver;
 mod faults;
 mod final_checks;
 mod findings;
+mod first_run;
 mod images;
 mod machines;
 mod planning;
@@ -37,6 +41,7 @@ mod solo;
 mod state;
 mod story;
 
+pub(crate) use first_run::declare;
 pub(crate) use images::{export_images, image_inputs, import_images};
 pub use kernel::exit;
 pub(crate) use kernel::{IS_OPTIMIZED, disable_aslr, fork_each, gaps, hide_outputs, stepping_gap};
@@ -44,7 +49,7 @@ pub(crate) use machines::jobs::exec_here;
 pub(crate) use machines::setup::{
     disk_hashes, export_disks, import_disks, join_disks, map_disks, store_disks,
 };
-pub(crate) use run::{declare, run};
+pub(crate) use run::run;
 pub use secrets::{mask_credentials, mask_signature};
 pub(crate) use state::{Body, SharedRun};
 pub(crate) use story::logs::capture_logs;

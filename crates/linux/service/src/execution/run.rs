@@ -1,32 +1,44 @@
-//! One run, from the first event to the verdict.
+//! One run of a case, from the first event to the verdict.
+//!
+//! The simulation *plays* the test's body beside the adversary, and *concludes* with an outcome.
+//! Only then does the job's detail matter: it decides how much of the trace is prepared for a
+//! reader. So a run that is shown is the same as one that is not.
 
 use super::faults::adversary::drive;
-use super::faults::probes;
+use super::faults::{preemptions, probes};
+use super::findings::evidence::assumptions;
+use super::findings::limits;
 use super::findings::panics::{self, block_on};
-use super::images;
-use super::machines::{runtimes, setup};
+use super::machines::runtimes;
 use super::planning::snapshots;
 use super::secrets::{SECRETS, Secrets};
+use super::solo;
+use super::state::export::Export;
 use super::state::liveness::Answers;
 use super::state::order::{Order, SharedOrder};
+use super::state::trace::RunEvent;
 use super::state::{Body, SharedRun, State};
-use super::story::messages::{Decoded, commit_times};
+use super::story::details::merge_calls;
+use super::story::fault_names::struck;
+use super::story::json::describe_json;
+use super::story::messages::{Decoded, commit_times, decode};
+use super::story::transactions::join_transactions;
 use super::story::{logs, stuck};
-use crate::evidence::{Fact, Variation};
+use crate::evidence::{Evidence, Fact, Variation};
 use crate::job::{Job, Server};
-use crate::options::{NOON, Options};
 use crate::protocol::{Detail, Patience, Ran, Shown};
 use crate::scenario::anchors::Insight;
 use crate::scenario::config::{Rule, Settings};
-use crate::scenario::{FirstRun, Service, roles, starts, sweep, variations, vary};
+use crate::scenario::{roles, starts, sweep, variations, vary};
 use checkers::{Anomaly, Verdict};
-use explorer::{Expected, Outcome, Record};
+use explorer::engine::Scheduled;
+use explorer::{Outcome, Record};
 use kernel::{Config, control};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::pin::pin;
-use std::sync::OnceLock;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::Builder;
@@ -39,171 +51,6 @@ const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 /// The nanoseconds after its trace's end in which a node may still react to a client's hang-up.
 const LAST_DROP_TIME: u64 = 1_000_000_000;
 
-/// Runs a test's body without faults until it starts its clients, to learn what it declares. This
-/// also prepares the machines' disks.
-///
-/// # Errors
-/// If the body ends or fails before that.
-pub(crate) fn declare(
-    name: &str,
-    body: Body<'_>,
-    options: Options,
-    deadline: Option<Duration>,
-    strace: Option<&str>,
-) -> Result<Service, String> {
-    let run = OnceLock::new();
-    let mut service = first_run(name, body, options, deadline, strace, &run).map_err(|why| {
-        let state =
-            run.get().and_then(SharedRun::try_state).filter(|_| options.client_kind.is_system());
-        SECRETS.masked(why + &state.map(|state| state.explain_start(name)).unwrap_or_default())
-    })?;
-    let FirstRun { failures, facts, marks, .. } = &mut service.first_run;
-    failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
-    marks.iter_mut().for_each(|mark| SECRETS.mask(mark));
-    SECRETS.mask_facts(facts);
-    Ok(service)
-}
-
-fn first_run(
-    name: &str,
-    body: Body<'_>,
-    options: Options,
-    deadline: Option<Duration>,
-    strace: Option<&str>,
-    run: &OnceLock<SharedRun>,
-) -> Result<Service, String> {
-    let (strace, unsimulated) = (strace.map(str::to_owned), options.unsimulated);
-    for (call, error) in unsimulated {
-        kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
-    }
-    let mask = Secrets::for_kernel(&options);
-    // Setups stay at midnight, because saved cases that start then use their disks too.
-    let has_no_setups = options.client_kind.is_system() && !options.only_prepares;
-    let config = Config {
-        deadline,
-        strace,
-        mask,
-        unsimulated,
-        snapshots: true,
-        date: options.resumes_at.or(options.date).or(has_no_setups.then_some(NOON)),
-        logs_host_reads: options.only_prepares,
-        extends_deadline: options.adapts_deadline,
-        // As in `time_step`, prepared disks must not depend on the revision.
-        exact_sleeps: options.only_prepares,
-        blocking_aio: options.only_prepares,
-        ..Config::default()
-    };
-    let simulation = || {
-        let shared = run.get_or_init(|| SharedRun::new(None, options)).clone();
-        if options.may_be_solo() {
-            control::watch_for_deadlock();
-        }
-        let verdict = play(&shared, async { body(shared.clone()).await }, |shared| {
-            let state = shared.state();
-            state.clients.workload.is_some()
-                || matches!(state.wrong, Some(Verdict::Unknown(_)))
-                || control::has_deadlocked() && state.script.workload.is_none()
-        });
-        let mut state = shared.state();
-        if verdict.holds() && state.wrong.is_none() {
-            state.solo.ended_at.get_or_insert(kernel::now());
-        }
-        state.catch_up();
-        state.add_assumptions();
-        state.add_fallbacks();
-        // The first case also lists the calls that only clients provoke. But a failure of this run
-        // may be the consequence of one.
-        let has_failed = !state.driven.failures.is_empty() || state.wrong.is_some();
-        if state.clients.workload.is_some() && state.setups.images.is_empty() && !has_failed {
-            control::forget_missing_calls();
-        }
-        drop(state);
-        (shared, verdict)
-    };
-    let declared = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
-        images::serve_request();
-        if let Some(deadline) = deadline {
-            paused.set_deadline(setup::time_limit(run.get(), deadline));
-        }
-    });
-    let (shared, verdict) = declared.map_err(|halt| setup::explain_halt(run.get(), &halt))?;
-    let mut state = shared.state();
-    let mut failures = std::mem::take(&mut state.driven.failures);
-    if let Some(Verdict::Unknown(why)) = state.wrong.clone() {
-        // A false assertion stands, although the run could not go on.
-        let is_assertion = |failure: &&mut Anomaly| failure.checker == "assertion";
-        let Some(failure) = failures.iter_mut().find(is_assertion) else { return Err(why) };
-        failure.message += &format!("\n  Then the run ended: {why}");
-        let workload = state.clients.workload.take().or(state.script.workload.clone());
-        state.clients.workload = Some(workload.ok_or_else(|| failure.to_string())?);
-    }
-    failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
-    let has_clients = state.clients.workload.is_some() || state.script.workload.is_some();
-    let is_solo = options.may_be_solo() && !has_clients && !matches!(verdict, Verdict::Unknown(_));
-    let solo = is_solo.then(|| state.declare_solo()).transpose()?;
-    if is_solo {
-        // The cases have the last word, because only they run the body on a machine of its own.
-        failures.clear();
-    }
-    let facts = state.collector.facts.clone();
-    let runs_programs = facts.contains(&Fact::Program);
-    let (host_reads, date) = (std::mem::take(&mut state.setups.host_reads), state.setups.date);
-    let first_run = FirstRun {
-        host_reads,
-        date,
-        failures,
-        facts,
-        marks: state.marks.keys().cloned().collect(),
-    };
-    // The body of a Rust test goes on from the time of its setups.
-    let may_start_at_noon = has_no_setups || state.setups.images.is_empty();
-    setup::keep(&mut state);
-    let groups = std::mem::take(&mut state.groups);
-    let last_call = Duration::from_millis(
-        state.clients.last_call.saturating_sub(state.setups.time) / 1_000_000,
-    );
-    // A system's start takes a little longer in some cases.
-    let margin = options.client_kind.is_system().then(|| last_call / 4 + Duration::from_millis(5));
-    let last_call = last_call + margin.unwrap_or_default();
-    let script_length = state.script.workload.as_ref().map(|_| last_call);
-    let script_length = script_length.or(solo.as_ref().map(|solo| solo.length));
-    // A script may fail by itself, which every case will show.
-    let script = state.script.workload.take().filter(|_| state.clients.operations.started > 0);
-    match (state.clients.workload.take().or(script).or(solo.map(|solo| solo.workload)), verdict) {
-        (Some(workload), _) => Ok(Service {
-            name: name.to_owned(),
-            options: options.with_recording(),
-            date: options.date.or(may_start_at_noon.then_some(NOON)),
-            groups,
-            varies_starts: state.driven.varies_starts || !state.varied.is_empty(),
-            varied: std::mem::take(&mut state.varied),
-            setup: if workload.clients > 0 { last_call } else { Duration::ZERO },
-            workload,
-            is_solo,
-            script_length,
-            calm_length: state.driven.calm_length,
-            idle_limit: state.driven.idle_limit,
-            reads_plan: state.driven.reads_plan,
-            faults: Faults::NONE,
-            gaps: Vec::new(),
-            calls: 0,
-            expected: Expected::Holds,
-            runs_programs,
-            runs_libtest: false,
-            plan: None,
-            first_run,
-            ledger: Default::default(),
-            sweep: Default::default(),
-        }),
-        (None, Verdict::Violated(anomaly)) => Err(anomaly.to_string()),
-        (None, Verdict::Unknown(why)) => Err(why),
-        (None, Verdict::Holds) => {
-            Err("the test's body ended without clients: expected `trial.clients(…)` or a script"
-                .into())
-        }
-    }
-}
-
 /// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process
 /// for each further job that `server` has for them.
 pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
@@ -215,135 +62,180 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
     ran
 }
 
+/// What a simulation leaves behind, if its body has ended.
+struct Ended {
+    shared: SharedRun,
+    outcome: Outcome,
+    evidence: Evidence,
+    /// The system calls of the programs.
+    calls: Vec<kernel::ProgramCall>,
+    /// The files of the host that they have read, by their paths in the simulation.
+    inputs: BTreeMap<String, PathBuf>,
+    lookups: Vec<kernel::Lookup>,
+    effects: Vec<kernel::Effect>,
+}
+
 fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
-    let (order, mut refusal) = (SharedOrder::new(Order::new(job)), None);
+    let order = SharedOrder::new(Order::new(job));
     let config = configure(&order.lock().job, &shown);
-    let (sources, is_cold) = (config.backtraces, !config.snapshots);
+    let has_sources = config.backtraces;
+    let is_cold = !config.snapshots;
     // Tests run in the folder of their package.
     let package = std::env::current_dir().unwrap_or_default();
+
     let mut ended = None;
     let simulation = || {
-        let shared = SharedRun::of_order(&order);
-        if sources && stuck::may_watch_drops(&order.lock().job) {
-            _ = kernel::watch_drops();
-        }
-        shared.state().export = shown.disk.clone().map(|disk| (disk, None));
-        #[expect(unsafe_code, reason = "a solo body runs on a thread of its own")]
-        // SAFETY: `body` outlives this function, in which the simulation starts and ends.
-        let body = unsafe { shared.run_body(body) };
-        let checked = async {
-            let verdict = body.await;
-            shared.make_final_checks(&verdict).await;
-            verdict
-        };
-        let verdict = play(&shared, checked, |shared| {
-            let state = shared.state();
-            state.binding.needs_late_clients
-                || state.wrong.is_some() && state.driven.inspection.is_none()
-        });
-        let (calls, inputs) = (control::program_calls(), control::program_inputs());
-        calls.iter().for_each(|call| shared.state().trace.hash(call));
-        let outcome = conclude(&mut shared.state(), verdict);
-        let evidence = shared.state().take_evidence();
-        shared.state().keep_disk(None);
-        shared.state().trace.captured = control::take_captured();
-        shared.state().trace.answers = control::answers();
-
-        // The run is over, so what is allocated from here on may depend on the detail.
-        let lookups = control::lookups();
-        let mut effects = Vec::new();
-        if order.lock().job.detail != Detail::Outcome {
-            effects = control::effects();
-            let trace = &mut shared.state().trace;
-            trace.describe_messages(&control::take_excerpts());
-        }
-        if sources && outcome.verdict.is_violated() && shared.state().settings().solo {
-            shared.state().keep_test_files();
-        }
-        let run = (shared.clone(), outcome, evidence, calls, inputs, lookups, effects);
-        let (_, outcome, ..) = ended.insert(run);
+        let Ended { shared, outcome, .. } =
+            ended.insert(simulate(body, &order, &shown, has_sources));
 
         // If the service's destructors halt the simulation, the outcome stands.
-        if sources && !shared.options().client_kind.is_system() {
+        if has_sources && !shared.options().client_kind.is_system() {
             shared.explain(&mut outcome.verdict, &package);
         }
     };
-    let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
+    let mut refusal = None;
+    let simulated = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
         let served = server.map(|server| snapshots::serve(paused, &order, server));
         refusal = refusal.take().or(served.and_then(Result::err));
     });
-    let (draft, detail) = {
-        let order = order.lock();
-        (order.draft.clone(), order.job.detail)
+
+    let is_dismantled = |ended: &Ended| {
+        ended.shared.state().topology.machines().any(|machine| machine.runtime.is_dismantled)
     };
-    let finish = |state: &mut State| {
-        state.bind_for_report();
-        state.scheduled_case(draft.as_ref()?)
+    let Some(mut ended) = ended.filter(|ended| simulated.is_ok() || is_dismantled(ended)) else {
+        return halted(&order, &simulated.expect_err("a simulation that ends has an outcome"));
     };
-    let (shared, outcome, evidence, calls, inputs, lookups, effects) = match (ended, ran) {
-        (Some(ended), Ok(())) => ended,
-        (Some(ended), Err(_)) if ended.0.state().is_dismantled() => ended,
-        (_, halted) => {
-            let halt = halted.expect_err("a simulation that ends has an outcome");
-            let scheduled = SharedRun::current().and_then(|run| finish(&mut *run.try_state()?));
-            let setting =
-                if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
-            let why = halt.to_string().replace("deadline_s", setting);
-            return Ran { scheduled, ..Outcome::unknown(why).into() };
-        }
+
+    let needs_inputs = is_cold && (has_sources || !ended.outcome.verdict.holds());
+    ended.inputs.retain(|_, _| needs_inputs);
+    Ran { refusal, ..report(ended, &order, &package) }
+}
+
+/// Runs the body and the final checks, within the simulation.
+fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: bool) -> Ended {
+    let shared = SharedRun::of_order(order);
+    if has_sources && stuck::may_watch_drops(&order.lock().job) {
+        _ = kernel::watch_drops();
+    }
+    shared.state().findings.export = shown.disk.clone().map(Export::new);
+
+    #[expect(unsafe_code, reason = "a solo body runs on a thread of its own")]
+    // SAFETY: `body` outlives `run_unmasked`, in which the simulation starts and ends.
+    let body = unsafe { shared.run_body(body) };
+    let checked = async {
+        let verdict = body.await;
+        shared.make_final_checks(&verdict).await;
+        verdict
     };
-    let state = &mut *shared.state();
-    let (scheduled, struck) = (finish(state), state.struck());
-    let (mut record, mut events, mut drift) = (Record::default(), Vec::new(), Vec::new());
+    let verdict = play(&shared, checked, |shared| {
+        let state = shared.state();
+        state.binding.needs_late_clients
+            || state.findings.has_verdict() && state.driven.inspection.is_none()
+    });
+
+    let calls = control::program_calls();
+    let inputs = control::program_inputs();
+    let mut guard = shared.state();
+    let state = &mut *guard;
+    calls.iter().for_each(|call| state.trace.hash(call));
+
+    let outcome = conclude(state, verdict);
+    let evidence = state.take_evidence();
+    if let Some(export) = &mut state.findings.export {
+        export.keep_if_due(&state.topology, None);
+    }
+    state.trace.captured = control::take_captured();
+    state.trace.answers = control::answers();
+
+    // The run is over, so what is allocated from here on may depend on the detail.
+    let lookups = control::lookups();
+    let mut effects = Vec::new();
+    if order.lock().job.detail != Detail::Outcome {
+        effects = control::effects();
+        state.trace.describe_messages(&control::take_excerpts());
+    }
+    if has_sources && outcome.verdict.is_violated() && state.input.settings().solo {
+        state.trace.files = solo::test_files(state.topology.body_machine());
+    }
+
+    drop(guard);
+    Ended { shared, outcome, evidence, calls, inputs, lookups, effects }
+}
+
+/// Gives a run that is over its whole case. Returns what the scheduler has chosen, if it had one.
+fn finish_case(state: &mut State, order: &SharedOrder) -> Option<Scheduled> {
+    state.bind_for_report();
+    order.lock().draft.as_ref()?.scheduled_case(state)
+}
+
+/// Returns the result of a run that the kernel has stopped.
+fn halted(order: &SharedOrder, halt: &kernel::Halt) -> Ran {
+    let scheduled = SharedRun::current().and_then(|run| finish_case(&mut *run.try_state()?, order));
+    let setting = if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
+    let why = halt.to_string().replace("deadline_s", setting);
+    Ran { scheduled, ..Outcome::unknown(why).into() }
+}
+
+/// Returns the result of a run that has ended, with the detail that its job asks for.
+fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> Ran {
+    let detail = order.lock().job.detail;
+    let state = &mut *ended.shared.state();
+    let scheduled = finish_case(state, order);
+    let struck = struck(&state.trace, &state.input, &state.topology);
+
     // The sweep names its steps from a run without faults.
-    let is_plan = detail == Detail::Data && struck.is_empty() && state.case.iter().any(sweep::has);
-    let Decoded { exchanges, names } =
-        if detail == Detail::Sources || is_plan { state.decode() } else { Default::default() };
+    let is_plan =
+        detail == Detail::Data && struck.is_empty() && state.input.case().is_some_and(sweep::has);
+    let Decoded { exchanges, names } = match detail == Detail::Sources || is_plan {
+        true => decode(&mut state.trace, &state.topology),
+        false => Decoded::default(),
+    };
+
+    let mut record = Record::default();
+    let mut drift = Vec::new();
     let mut insight = Insight::default();
     if detail != Detail::Outcome {
         record.missed = state.faults.plan.missed().cloned().collect();
         record.drawn = std::mem::take(&mut state.trace.drawn);
-        drift = state.missed_service_faults();
-        drift.extend(state.case.iter().flat_map(|case| vary::drift(&case.nodes, &state.varied)));
-        drift.extend(state.case.iter().flat_map(|case| roles::drift(case, &state.options)));
+        drift = find_drift(state);
         insight = Insight {
             names,
             survey: std::mem::take(&mut state.trace.survey),
             commits: commit_times(&exchanges),
-            ..state.insight(effects, &outcome.verdict)
+            ..state.insight(std::mem::take(&mut ended.effects), &ended.outcome.verdict)
         };
     }
-    if detail == Detail::Data {
-        events = state.take_data();
-    } else if detail != Detail::Outcome {
-        let package = (detail == Detail::Sources).then_some(package);
-        let machines: Vec<_> = state.kernel_ids().collect();
-        if detail == Detail::Sources {
-            state.describe_json();
+
+    let mut events = match detail {
+        Detail::Outcome => Vec::new(),
+        Detail::Data => state.take_data(),
+        Detail::Calls => {
+            let mut events = take_with_logs(state, None);
+            merge_calls(&state.topology, &ended.calls, &mut events);
+            events
         }
-        let panics = std::mem::take(&mut state.trace.panics);
-        events = logs::merge(state.take_events(package.as_deref()), panics, &machines);
-        state.warn_of_stray_writes(&mut events);
-        if detail == Detail::Calls {
-            state.merge_calls(&calls, &mut events);
-        } else {
-            state.join_transactions(&mut events, &insight.effects);
-            state.annotate(&mut events, &outcome.verdict, &lookups);
+        Detail::Sources => {
+            describe_json(&mut state.trace);
+            let mut events = take_with_logs(state, Some(package));
+            join_transactions(&state.input, &state.topology, &mut events, &insight.effects);
+            state.annotate(&mut events, &ended.outcome.verdict, &ended.lookups);
+            events
         }
-    }
+    };
     let payloads =
         (0..).zip(&mut events).filter_map(|(index, event)| Some((index, event.data.take()?)));
     let payloads = payloads.collect();
-    // An abandoned run must leave the directory to its repeat.
-    let exported = if state.binding.needs_late_clients { None } else { state.export_disk() };
     record.events = events.into_iter().map(|event| event.trace).collect();
-    let inputs = inputs.into_iter().filter(|_| is_cold && (sources || !outcome.verdict.holds()));
-    let inputs = inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect();
+
+    // An abandoned run must leave the directory to its repeat.
+    let needs_late_clients = state.binding.needs_late_clients;
+    let export = state.findings.export.as_ref().filter(|_| !needs_late_clients);
+    let inputs = ended.inputs.into_iter();
     Ran {
-        outcome,
-        evidence,
-        observed: std::mem::take(&mut state.recovery.observed),
-        liveness: std::mem::take(&mut state.answers.found),
+        outcome: ended.outcome,
+        evidence: ended.evidence,
+        observed: std::mem::take(&mut state.driven.recovery.observed),
+        liveness: std::mem::take(&mut state.clients.answers.found),
         log: std::mem::take(&mut state.driven.log),
         struck,
         exchanges,
@@ -353,11 +245,30 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         insight,
         drift,
         scheduled,
-        inputs,
-        refusal,
-        needs_late_clients: state.binding.needs_late_clients,
-        exported,
+        inputs: inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect(),
+        refusal: None,
+        needs_late_clients,
+        exported: export.map(|export| export.write(&state.topology)),
     }
+}
+
+/// Describes the parts of a saved case that no longer fit its test.
+fn find_drift(state: &State) -> Vec<String> {
+    let mut drift = state.missed_service_faults();
+    if let Some(case) = state.input.case() {
+        drift.extend(vary::drift(&case.nodes, state.input.varied()));
+        drift.extend(roles::drift(case, &state.input.options));
+    }
+    drift
+}
+
+/// Takes the events, with the machines' logs. With `package`, they get its source lines.
+fn take_with_logs(state: &mut State, package: Option<&Path>) -> Vec<RunEvent> {
+    let machines: Vec<_> = state.topology.kernel_ids().collect();
+    let panics = std::mem::take(&mut state.trace.panics);
+    let mut events = logs::merge(state.take_events(package), panics, &machines);
+    limits::warn_of_stray_writes(&state.findings, &state.input, &mut events);
+    events
 }
 
 /// Returns the settings with which the kernel starts a job.
@@ -406,70 +317,86 @@ fn configure(
 /// Returns the outcome of a run whose body has ended with `verdict`.
 fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
     state.catch_up();
-    let (ended_at, earlier) = state.trace.closed.clone().unzip();
-    let ended_at = ended_at.unwrap_or_else(kernel::now);
-    state.clients.operations = state.recovery.counted.unwrap_or(state.clients.operations);
-    state.add_stray_writes();
-    state.add_assumptions();
-    state.trace.preemptions = control::preemptions();
-    for control::Preempted { preemption, .. } in &state.trace.preemptions {
-        let facts: &[Fact] = match preemption.point {
-            kernel::Point::Call(_) => &[],
-            kernel::Point::Site(_) => &[Fact::Stepped],
-            kernel::Point::Instruction(..) => &[Fact::Stepped, Fact::SingleStepped],
-        };
-        facts.iter().for_each(|fact| state.collector.add(fact.clone()));
-    }
-    state.trace.survey = state.survey();
-    state.add_solo_facts();
-    state.trace.closings = control::closings(0);
-    state.trace.closings.retain(|closing| closing.at <= ended_at);
-    state.trace.panics.retain(|line| line.at <= ended_at);
-    if state.case.iter().any(|case| Variation::BusyNode.is_in(&case.nodes)) {
-        state.collector.add(Fact::Variation(Variation::BusyNode));
-    }
-    for machine in &state.machines {
-        state.faults.plan.count(control::disk_effects(machine.id));
-        if control::has_failed(machine.id) {
-            state.faults.plan.count(Faults::of(&[FaultKind::FailedSync]));
-        }
-    }
-    let verdict = earlier.or(state.wrong.take()).unwrap_or(verdict);
-    let mut verdict = state.discount_statics(verdict);
-    if let Some(suspicion) = &state.answers.found.suspicion
-        && let unknown @ Verdict::Unknown(_) =
-            state.discount_statics(Verdict::Violated(suspicion.anomaly.clone()))
-    {
-        state.answers.found.suspicion = None;
-        verdict = unknown;
-    }
+    let ended_at = state.trace.closed_at().unwrap_or_else(kernel::now);
+    collect_facts(state, ended_at);
+    let verdict = decide(state, verdict);
 
-    let nodes = state.case.as_ref().map_or(&[][..], |case| &case.nodes);
-    if let Some(anomaly) = failure_of(&mut verdict, &mut state.answers) {
-        anomaly.message += &(vary::describe(nodes) + &variations::describe(nodes));
-        for assumption in
-            super::findings::evidence::assumptions().filter_map(|fact| fact.assumption())
-        {
-            anomaly.message += &format!("\n  assumed  {assumption}");
-        }
-    }
+    // The requests that only decide recovery are not the case's.
+    let operations = state.driven.recovery.counted.unwrap_or(state.clients.operations());
     Outcome {
         verdict,
         digest: state.trace.digest(),
         ended_at,
         // A run without steps counts as a halt, and a few of those end the campaign.
-        steps: if state.is_refused { 0 } else { state.trace.events.len() as u64 },
+        steps: if state.findings.is_refused() { 0 } else { state.trace.events.len() as u64 },
         deliveries: state.driven.messages.unwrap_or(state.trace.sent),
-        operations: (state.clients.operations.started, state.clients.operations.succeeded),
-        errors: match state.clients.operations.succeeded {
-            0 => std::mem::take(&mut state.clients.errors).into_iter().collect(),
-            _ => Vec::new(),
-        },
+        operations: (operations.started, operations.succeeded),
+        errors: if operations.succeeded == 0 { state.clients.take_errors() } else { Vec::new() },
         effective: state.faults.plan.effects(),
-        marks: state.marks.iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
+        marks: state.findings.marks().iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
         uses: control::uses(),
         samples: std::mem::take(&mut state.driven.samples),
     }
+}
+
+/// Collects what only the kernel knows about a run, before the simulation ends.
+fn collect_facts(state: &mut State, ended_at: u64) {
+    limits::add_stray_writes(&mut state.findings, &state.topology);
+    state.add_assumptions();
+    let State { input, topology, faults, trace, findings, .. } = state;
+
+    trace.preemptions = control::preemptions();
+    for control::Preempted { preemption, .. } in &trace.preemptions {
+        let facts: &[Fact] = match preemption.point {
+            kernel::Point::Call(_) => &[],
+            kernel::Point::Site(_) => &[Fact::Stepped],
+            kernel::Point::Instruction(..) => &[Fact::Stepped, Fact::SingleStepped],
+        };
+        facts.iter().for_each(|fact| findings.add(fact.clone()));
+    }
+    trace.survey = preemptions::survey(input, topology, findings);
+    if topology.tester().is_some() {
+        solo::add_solo_facts(findings, trace);
+    }
+
+    trace.closings = control::closings(0);
+    trace.closings.retain(|closing| closing.at <= ended_at);
+    trace.panics.retain(|line| line.at <= ended_at);
+
+    if input.case().is_some_and(|case| Variation::BusyNode.is_in(&case.nodes)) {
+        findings.add(Fact::Variation(Variation::BusyNode));
+    }
+    for machine in topology.machines() {
+        faults.plan.count(control::disk_effects(machine.id));
+        if control::has_failed(machine.id) {
+            faults.plan.count(Faults::of(&[FaultKind::FailedSync]));
+        }
+    }
+}
+
+/// Returns a run's verdict: that with which its trace was closed, or else the harness's, or else
+/// the body's. A failure also says what has set its case apart.
+fn decide(state: &mut State, of_body: Verdict) -> Verdict {
+    let State { input, clients, trace, findings, .. } = state;
+    let verdict = trace.final_verdict().or(findings.take_verdict()).unwrap_or(of_body);
+
+    let mut verdict = limits::discount_statics(findings, verdict);
+    if let Some(suspicion) = &clients.answers.found.suspicion
+        && let unknown @ Verdict::Unknown(_) =
+            limits::discount_statics(findings, Verdict::Violated(suspicion.anomaly.clone()))
+    {
+        clients.answers.found.suspicion = None;
+        verdict = unknown;
+    }
+
+    if let Some(anomaly) = failure_of(&mut verdict, &mut clients.answers) {
+        anomaly.message += &vary::describe(input.configs());
+        anomaly.message += &variations::describe(input.configs());
+        for assumption in assumptions().filter_map(|fact| fact.assumption()) {
+            anomaly.message += &format!("\n  assumed  {assumption}");
+        }
+    }
+    verdict
 }
 
 /// Returns a run's violation, or the one that it suspects.
@@ -481,7 +408,7 @@ fn failure_of<'a>(verdict: &'a mut Verdict, answers: &'a mut Answers) -> Option<
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
-fn play(
+pub(super) fn play(
     shared: &SharedRun,
     body: impl Future<Output = Verdict>,
     enough: fn(&SharedRun) -> bool,
@@ -490,10 +417,12 @@ fn play(
     panics::install();
     probes::install();
     kernel::on_busy_read(runtimes::spend_budget);
+
     let adversary = shared.clone();
     kernel::start(kernel::Id(0), move || drive(&adversary));
     let supervisor = shared.clone();
     kernel::start(kernel::Id(0), move || supervisor.supervise());
+
     let mut runtime = Builder::new_current_thread();
     shared.count_overtime(&mut runtime);
     let main = async {
@@ -510,8 +439,9 @@ fn play(
     };
     let played = catch_unwind(AssertUnwindSafe(|| block_on(&mut runtime, main)));
     SharedRun::set_current(None);
-    let verdict = shared.state().take_panic().or(played.ok().flatten());
-    if shared.state().overtime.is_some() {
+
+    let verdict = panics::take_panic(&mut shared.state()).or(played.ok().flatten());
+    if shared.state().findings.is_in_overtime() {
         let why =
             "the test's body was still waiting at the time limit: set a longer `finish_timeout`";
         return Verdict::Unknown(why.into());
@@ -530,21 +460,21 @@ impl SharedRun {
         let mut state = self.state();
         // If the body is still waiting, the end of the run has dropped it.
         let left = body.last().filter(|future| future.dropper.is_none()).cloned();
-        let left = left.filter(|_| state.trace.closed.is_none());
+        let left = left.filter(|_| state.trace.closed_at().is_none());
         state.close_trace(verdict);
-        let ended_at = state.trace.closed.as_ref().map_or(0, |(at, _)| *at);
+        let ended_at = state.trace.closed_at().unwrap_or(0);
         dropped.retain(|future| future.at <= ended_at + LAST_DROP_TIME);
         state.trace.dropped = dropped;
 
         // The engine reports a suspicion only from a patient run.
-        let is_reported = verdict.is_violated() || state.patience() != Patience::None;
-        let failure = failure_of(verdict, &mut state.answers).filter(|_| is_reported);
+        let is_reported = verdict.is_violated() || state.binding.patience() != Patience::None;
+        let failure = failure_of(verdict, &mut state.clients.answers).filter(|_| is_reported);
         let Some(is_stuck) = failure.map(|anomaly| anomaly.checker == "progress") else { return };
-        let statics = state.note_on_statics();
+        let statics = limits::note_on_statics(&state.findings, &state.topology);
         drop(state);
 
         let tasks = is_stuck.then(|| self.describe_stuck_tasks(package, left.as_slice()));
-        if let Some(anomaly) = failure_of(verdict, &mut self.state().answers) {
+        if let Some(anomaly) = failure_of(verdict, &mut self.state().clients.answers) {
             anomaly.message += &(tasks.unwrap_or_default() + &statics);
         }
     }
@@ -554,8 +484,7 @@ impl SharedRun {
         let shared = self.clone();
         runtime.on_thread_unpark(move || {
             let state = &mut *shared.state();
-            state.overtime = state.overtime.map(|wakeups| wakeups + 1);
-            if state.overtime == Some(MAX_OVERTIME_WAKEUPS) {
+            if state.findings.count_wakeup() == Some(MAX_OVERTIME_WAKEUPS) {
                 state.give_up();
             }
         });

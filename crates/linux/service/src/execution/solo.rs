@@ -7,14 +7,16 @@
 //! Only the first run shows that a body starts no clients. That run therefore has the body on the
 //! harness's machine, and serves only to learn its machines and its length.
 
+use super::calls::clients::HEALS_FIRST;
 use super::findings::panics;
 use super::machines::runtimes;
-use super::state::{Body, HEALS_FIRST, SharedRun, State};
+use super::state::findings::Findings;
+use super::state::trace::Trace;
+use super::state::{Body, SharedRun, State};
 use crate::evidence::Fact;
 use crate::evidence::judge::Event;
 use crate::scenario::solo_cases::{TESTER, USUAL_PREEMPTION};
 use crate::scenario::timing::{FAULT_PERIOD, FINISH_TIMEOUT};
-use crate::scenario::{Group, Name};
 use crate::workload::{Failure, Workload};
 use checkers::Verdict;
 use kernel::control;
@@ -25,7 +27,6 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
-use world::Faults;
 use world::parts::nanos;
 
 /// How often the harness looks whether a server has started.
@@ -42,36 +43,38 @@ impl SharedRun {
     /// Returns the tester.
     pub(crate) fn tester(&self) -> NodeId {
         let state = &mut *self.state();
-        if let Some(tester) = state.solo.tester {
+        if let Some(tester) = state.topology.tester() {
             return tester;
         }
-        let has_clients = state.script.workload.is_some() || state.clients.workload.is_some();
+        let has_clients = state.clients.are_declared();
         assert!(!has_clients, "`trial.client()` is only for a test without `clients` or a script");
 
         let tester = state.named(TESTER, 1..=1)[0];
-        state.solo.tester = Some(tester);
-
-        let machine = &mut state.machines[tester.index()];
-        machine.up = true;
-        machine.incarnation = 1;
-        if state.case.is_none() {
-            machine.id = kernel::Id::TEST;
-            machine.ip = control::ip(kernel::Id::TEST);
-        }
+        state.topology.set_tester(tester, &state.input);
         tester
     }
 
     /// Runs a solo test as the case's one operation. The first run skips it.
     pub(crate) async fn run_alone(&self, test: impl Future<Output = Verdict>) -> Verdict {
         self.tester();
-        if self.state().case.is_none() {
+        if self.state().input.is_first_run() {
             return Verdict::Holds;
         }
 
-        self.state().begin_solo();
+        control::watch_for_deadlock();
+        self.state().clients.begin_operation();
+        self.state().meets_call();
+
         // Dropping a command that is stuck would kill its threads before the report lists them.
         let verdict = ManuallyDrop::new(Box::pin(test)).as_mut().await;
-        self.state().end_solo(&verdict);
+
+        let mut state = self.state();
+        // A test may have no events at all, but its length reveals most nondeterminism.
+        state.trace.hash(&kernel::now());
+        state.clients.end_operation(verdict.holds());
+        if verdict.holds() {
+            state.findings.collector.report(kernel::now(), Event::EndedWell);
+        }
         verdict
     }
 
@@ -99,7 +102,7 @@ impl SharedRun {
     #[expect(unsafe_code, reason = "a scoped thread would be joined, even if it never ends")]
     pub(super) async unsafe fn run_body(&self, body: Body<'_>) -> Verdict {
         // The body of a plain test is ours, and calls `run_alone` itself.
-        if self.options().is_plain || !self.state().settings().solo {
+        if self.options().is_plain || !self.state().input.settings().solo {
             return body(self.clone()).await;
         }
 
@@ -123,17 +126,17 @@ impl SharedRun {
         main: impl FnOnce() -> Option<Verdict> + Send + 'static,
     ) -> Verdict {
         let tester = self.tester();
-        let machine = self.state().kernel_id(tester);
+        let machine = self.state().topology.kernel_id(tester);
         let shared = self.clone();
         kernel::start_with(machine, thread, move || {
             let verdict = main();
             let mut state = shared.state();
-            state.solo.verdict = verdict;
+            state.clients.solo.verdict = verdict;
             state.notify();
         });
 
-        self.until(|state| state.solo.verdict.is_some()).await;
-        self.state().solo.verdict.take().expect("the wait above has ended")
+        self.until(|state| state.clients.solo.verdict.is_some()).await;
+        self.state().clients.solo.verdict.take().expect("the wait above has ended")
     }
 
     /// Holds back the packets for a server that is starting, until it listens or is idle.
@@ -141,13 +144,13 @@ impl SharedRun {
     /// A solo body connects right after `serve` or `restart`, and does not retry. Without this, a
     /// sync or a preemption before the server's `bind` would fail a correct test.
     pub(super) fn shelter_start(&self, node: NodeId) {
-        if !self.state().settings().solo {
+        if !self.state().input.settings().solo {
             return;
         }
-        self.state().hold_incoming(node, true);
+        hold_incoming(&self.state(), node, true);
 
-        let machine = self.state().kernel_id(node);
-        let incarnation = self.state().machines[node.index()].incarnation;
+        let machine = self.state().topology.kernel_id(node);
+        let incarnation = self.state().topology[node].incarnation;
         let limit = kernel::now() + nanos(self.options().time_to_start());
         let shared = self.clone();
         kernel::start(kernel::Id::TEST, move || {
@@ -159,142 +162,65 @@ impl SharedRun {
 
             // After another restart, the thread of that start releases the packets.
             let state = shared.state();
-            if state.machines[node.index()].incarnation == incarnation {
-                state.hold_incoming(node, false);
+            if state.topology[node].incarnation == incarnation {
+                hold_incoming(&state, node, false);
             }
         });
     }
 
     /// Handles `heal` in a first run that has neither clients nor a script yet.
     pub(super) async fn heal_without_clients(&self) {
-        self.state().solo.ended_at.get_or_insert(kernel::now());
+        self.state().clients.solo.ended_at.get_or_insert(kernel::now());
 
         // This run ends when the clients start, which a concurrent future may still do.
         if !self.options().may_be_solo() {
             tokio::time::sleep(FINISH_TIMEOUT).await;
             return self.state().found(Verdict::Unknown(HEALS_FIRST.into()));
         }
-        if self.state().solo.tester.is_none() && !self.state().faults.healed {
+        if self.state().topology.tester().is_none() && !self.state().faults.is_healed() {
             tokio::time::sleep(HEAL_GRACE.max(self.options().time_to_start())).await;
 
             // So many minutes of heartbeats could exceed the deadline.
-            self.state().pause_others(true);
+            self.state().topology.pause_others(true);
             tokio::time::sleep(FINISH_TIMEOUT).await;
-            self.state().pause_others(false);
+            self.state().topology.pause_others(false);
         }
-        self.state().faults.healed = true;
+        self.state().faults.note_heal();
     }
 }
 
-impl State {
-    pub(super) fn is_tester(&self, node: NodeId) -> bool {
-        self.solo.tester == Some(node)
+/// Holds the packets for a node, or releases those that the script does not hold.
+fn hold_incoming(State { topology, faults, .. }: &State, node: NodeId, is_held: bool) {
+    for other in topology.nodes().filter(|other| *other != node) {
+        let is_held = is_held || faults.scripted.is_held(other, node);
+        control::hold(topology.kernel_id(other), topology.kernel_id(node), is_held);
     }
+}
 
-    /// Returns whether the test declares more than one machine besides the tester.
-    pub(super) fn has_peers(&self) -> bool {
-        let servers = self.groups.iter().filter(|group| group.name != TESTER);
-        servers.map(|group| *group.count.end()).sum::<u16>() > 1
-    }
+/// Returns the path and the text of each file that a failed plain test has left, such as its log.
+pub(super) fn test_files(tester: kernel::Id) -> Vec<(String, String)> {
+    let project = control::project();
+    let mut paths = control::stray_writes();
+    paths.retain(|(writer, _)| *writer == tester);
+    paths.sort_by_key(|(_, path)| !path.starts_with(&project));
 
-    /// Returns the kernel's machine on which the body runs.
-    pub(super) fn body_machine(&self) -> kernel::Id {
-        self.solo.tester.map_or(kernel::Id::TEST, |tester| self.kernel_id(tester))
-    }
+    let read = |(_, path): (_, PathBuf)| {
+        let bytes = control::stray_file(tester, &path, MAX_FILE_BYTES)?;
+        let name = path.strip_prefix(&project).unwrap_or(&path).to_str()?.to_owned();
+        let is_text = !bytes.contains(&0) && !name.contains('\n');
+        is_text.then(|| (name, String::from_utf8_lossy(&bytes).into_owned()))
+    };
+    paths.into_iter().filter_map(read).take(MAX_FILES).collect()
+}
 
-    /// Pauses or resumes every machine but the body's.
-    pub(super) fn pause_others(&self, is_paused: bool) {
-        for machine in self.kernel_ids().filter(|machine| *machine != self.body_machine()) {
-            control::pause(machine, is_paused);
-        }
-    }
+/// Records what has set a solo case apart from an ordinary run of its test.
+pub(super) fn add_solo_facts(findings: &mut Findings, trace: &Trace) {
+    let delays = trace.preemptions.iter().map(|own| own.preemption.delay);
+    let Some(longest) = delays.max() else { return };
 
-    /// Refuses clients or a script in a test that is its own client.
-    pub(super) fn assert_not_solo(&self) {
-        assert!(
-            self.solo.tester.is_none(),
-            "the test has called `trial.client()`, or its first run has ended without clients, so \
-             it can have no `clients` or script"
-        );
-    }
-
-    /// Ends the run if no thread can ever run again.
-    pub(super) fn check_deadlock(&mut self) {
-        if control::has_deadlocked() && self.wrong.is_none() {
-            let text = "every thread waits, and no timer is set";
-            self.found(Verdict::violated("progress", "deadlock", text));
-        }
-    }
-
-    /// Completes the declarations of a first run that has ended without clients.
-    pub(super) fn declare_solo(&mut self) -> Result<SoloTest, String> {
-        if self.solo.tester.is_none() {
-            if self.names.contains(&Name(TESTER.to_owned())) {
-                return Err(format!("a test without clients runs on {TESTER:?}: rename that node"));
-            }
-            self.groups.push(Group::new(TESTER, 1..=1));
-        }
-        for group in self.groups.iter_mut().filter(|group| group.name == TESTER) {
-            group.limit(Faults::NONE);
-        }
-
-        // A first run that has failed does not show the test's length.
-        let length = self.solo.ended_at.map(|at| at.saturating_sub(self.setups.time));
-        let length = length.map_or(FAULT_PERIOD, |nanos| Duration::from_micros(nanos / 1000));
-        let workload = Workload::new(async |_, _: bool| Ok::<(), Failure>(()));
-        Ok(SoloTest { workload, length })
-    }
-
-    fn hold_incoming(&self, node: NodeId, is_held: bool) {
-        for other in (0..self.machines.len() as u16).map(NodeId).filter(|other| *other != node) {
-            let is_held = is_held || self.script.held.contains(&(other, node));
-            control::hold(self.kernel_id(other), self.kernel_id(node), is_held);
-        }
-    }
-
-    fn begin_solo(&mut self) {
-        control::watch_for_deadlock();
-        self.clients.operations.started += 1;
-        self.clients.open += 1;
-        self.meets_call();
-    }
-
-    fn end_solo(&mut self, verdict: &Verdict) {
-        // A test may have no events at all, but its length reveals most nondeterminism.
-        self.trace.hash(&kernel::now());
-
-        self.clients.open -= 1;
-        if verdict.holds() {
-            self.clients.operations.succeeded += 1;
-            self.collector.report(kernel::now(), Event::EndedWell);
-        }
-    }
-
-    /// Keeps the text files that a failed plain test has left, such as its log.
-    pub(super) fn keep_test_files(&mut self) {
-        let (tester, project) = (self.body_machine(), control::project());
-        let mut paths = control::stray_writes();
-        paths.retain(|(writer, _)| *writer == tester);
-        paths.sort_by_key(|(_, path)| !path.starts_with(&project));
-
-        let read = |(_, path): (_, PathBuf)| {
-            let bytes = control::stray_file(tester, &path, MAX_FILE_BYTES)?;
-            let name = path.strip_prefix(&project).unwrap_or(&path).to_str()?.to_owned();
-            let is_text = !bytes.contains(&0) && !name.contains('\n');
-            is_text.then(|| (name, String::from_utf8_lossy(&bytes).into_owned()))
-        };
-        self.solo.files = paths.into_iter().filter_map(read).take(MAX_FILES).collect();
-    }
-
-    /// Records what has set a solo case apart from an ordinary run of its test.
-    pub(super) fn add_solo_facts(&mut self) {
-        let delays = self.trace.preemptions.iter().map(|own| own.preemption.delay);
-        let Some(longest) = delays.max().filter(|_| self.solo.tester.is_some()) else { return };
-
-        self.collector.add(Fact::Preempted);
-        if longest > USUAL_PREEMPTION {
-            self.collector.add(Fact::LongPreemption);
-        }
+    findings.add(Fact::Preempted);
+    if longest > USUAL_PREEMPTION {
+        findings.add(Fact::LongPreemption);
     }
 }
 
@@ -304,4 +230,18 @@ pub(super) struct SoloTest {
     pub(super) workload: Workload,
     /// The time in which faults can hit the test.
     pub(super) length: Duration,
+}
+
+impl SoloTest {
+    /// Completes the declarations of a first run that has ended without clients.
+    pub(super) fn declare(state: &mut State) -> Result<Self, String> {
+        state.topology.declare_tester()?;
+
+        // A first run that has failed does not show the test's length.
+        let length =
+            state.clients.solo.ended_at.map(|at| at.saturating_sub(state.startup.setups.time()));
+        let length = length.map_or(FAULT_PERIOD, |nanos| Duration::from_micros(nanos / 1000));
+        let workload = Workload::new(async |_, _: bool| Ok::<(), Failure>(()));
+        Ok(Self { workload, length })
+    }
 }

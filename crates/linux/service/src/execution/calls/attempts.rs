@@ -1,8 +1,7 @@
 //! The attempts at one operation: the first, and those that `retry` and `duplicate_request` add.
 
 use crate::execution::state::SharedRun;
-use crate::workload::Request;
-use crate::workload::{Answered, Client, Failure, Task, Workload};
+use crate::workload::{Answered, Client, Failure, Request, Task, Workload};
 use explorer::Data;
 use node::{NodeId, Rng, mix};
 use std::future::poll_fn;
@@ -107,10 +106,7 @@ impl<'a> Attempts<'a> {
 
     fn send(&mut self) {
         self.started += 1;
-        let nodes = 0..self.shared.state().names.len() as u16;
-        let servers = nodes.map(|node| self.shared.address(NodeId(node))).collect();
-        let server = self.shared.address(self.server);
-        let client = Client { id: self.call.client, server, servers };
+        let client = self.shared.client_for(self.call.client, self.server);
         let request = Request { id: self.call.id, attempt: self.started, client };
         let task = (self.workload.ask)(request, &self.call.op);
         self.running.push(Attempt { number: self.started, task });
@@ -120,25 +116,26 @@ impl<'a> Attempts<'a> {
     /// the same name as the last server. Machines with other names are skipped, because they may
     /// run a different service.
     fn repeat(&mut self, index: usize) {
-        let (is_retry, name) = {
-            let mut state = self.shared.state();
-            state.faults.plan.effective(index);
-            let (fault, names) = (state.faults.plan.fault(index), &state.names);
-            let seed = state.case.as_ref().map_or(0, |case| case.seed.0);
-            if Rng::new(mix(seed ^ SERVER_KEY, fault.id.into())).below(2) == 0 {
-                let last = self.server.index();
-                let mut next = (last + 1..names.len()).chain(0..last);
-                let peer = next.find(|node| names[*node] == names[last]);
-                self.server = peer.map_or(self.server, |node| NodeId(node as u16));
-            }
-            (matches!(fault.kind, Kind::Retry { .. }), crate::scenario::role(names, self.server))
-        };
+        let mut state = self.shared.state();
+        state.faults.plan.effective(index);
+        let fault = state.faults.plan.fault(index);
+        let is_retry = matches!(fault.kind, Kind::Retry { .. });
+
+        if Rng::new(mix(state.input.seed() ^ SERVER_KEY, fault.id.into())).below(2) == 0 {
+            let members = state.topology.members(self.server);
+            let next = members.iter().find(|member| **member > self.server);
+            self.server = *next.unwrap_or(&members[0]);
+        }
+        let name = state.topology.name(self.server);
+        drop(state);
+
         // A retry models a timeout, so drop the previous attempt's future. That usually closes its
         // connection.
         if is_retry && self.running.pop().is_some() {
             self.unknown = Some("an attempt timed out".into());
         }
-        let (id, number) = (self.call.id, self.started + 1);
+        let id = self.call.id;
+        let number = self.started + 1;
         self.shared.note_attempt(self.call, format!("request {id}, attempt {number} ─▶ {name}"));
         self.send();
     }
@@ -178,6 +175,13 @@ impl Stragglers {
 }
 
 impl SharedRun {
+    /// Returns what a client's code is told for a call to a server.
+    pub(in crate::execution) fn client_for(&self, id: u16, server: NodeId) -> Client {
+        let topology = &self.state().topology;
+        let servers = topology.nodes().map(|node| topology.address(node)).collect();
+        Client { id, server: topology.address(server), servers }
+    }
+
     /// Schedules the `retry` and `duplicate_request` faults of a call that starts now. Returns
     /// their times and indices, latest first.
     fn schedule_repeats(&self, call: u32) -> Vec<(u64, usize)> {
@@ -208,7 +212,7 @@ impl SharedRun {
     /// Adds a note about an attempt to the trace.
     fn note_attempt(&self, call: &Call<Data>, text: String) {
         let mut state = self.state();
-        let node = state.client(call.client);
+        let node = state.topology.client(call.client);
         state.note(EventKind::Mark, node, Some(Origin::Call(call.id)), &text, || text.clone());
     }
 }

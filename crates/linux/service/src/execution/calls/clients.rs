@@ -5,7 +5,7 @@ use crate::connections;
 use crate::evidence::{Fact, Variation};
 use crate::execution::findings::panics::block_on;
 use crate::execution::state::agenda::Due;
-use crate::execution::state::{HEALS_FIRST, SharedRun, State};
+use crate::execution::state::{SharedRun, State};
 use crate::workload::{Answered, Failure, Lines, Workload};
 use checkers::Verdict;
 use explorer::Data;
@@ -19,6 +19,10 @@ use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 use world::parts::nanos;
 use world::{Call, EventKind, FaultKind, Faults, Kind, Origin};
+
+/// The error of a test whose faults would end before its calls begin.
+pub(in crate::execution) const HEALS_FIRST: &str = "the test's body waits for `heal` before it \
+    starts its clients, so no fault could hit a call: call `clients` first";
 
 /// The reason why a call that has timed out has no answer.
 pub(in crate::execution) const NO_ANSWER: &str = "no answer in time";
@@ -77,12 +81,12 @@ async fn after_request(start: u64, delay: Duration) {
 impl SharedRun {
     /// Takes the history so far.
     pub(crate) fn take_history(&self) -> Lines {
-        std::mem::take(&mut self.state().clients.lines)
+        self.state().clients.take_history()
     }
 
     /// Runs the clients until all have finished.
     pub(crate) async fn work(&self, workload: Workload) {
-        if self.state().binding.is_pending && self.await_clients().await {
+        if self.state().binding.is_pending() && self.await_clients().await {
             self.bind();
         } else {
             self.offer_before_clients();
@@ -93,18 +97,21 @@ impl SharedRun {
                 state.clients.workload.is_none(),
                 "`clients` was called twice: a test can call it once"
             );
-            state.assert_not_solo();
-            assert!(!state.groups.is_empty(), "create a node before starting the clients");
-            if state.case.is_none() && state.faults.healed {
+            state.topology.assert_not_solo();
+            assert!(
+                !state.topology.groups().is_empty(),
+                "create a node before starting the clients"
+            );
+            if state.input.is_first_run() && state.faults.is_healed() {
                 state.found(Verdict::Unknown(HEALS_FIRST.into()));
             }
             state.start_workload(workload);
-            let clients = state.case.as_ref().map(|case| case.clients.count);
+            let clients = state.input.case().map(|case| case.clients.count);
             state.clients.working = clients.unwrap_or(1).into();
             clients.unwrap_or(0)
         };
         for client in 0..clients {
-            let machine = self.state().clients.machines[usize::from(client)];
+            let machine = self.state().topology.clients()[usize::from(client)];
             let shared = self.clone();
             kernel::start(machine, move || {
                 _ = block_on(&mut Builder::new_current_thread(), shared.run_client(client));
@@ -115,7 +122,7 @@ impl SharedRun {
 
     /// Waits until a client's next call is due. Returns `None` if it has no more.
     pub(in crate::execution) async fn next_call(&self, client: u16) -> Option<Call<Data>> {
-        if !self.state().has_exact_calls() {
+        if !self.state().input.settings().exact_calls {
             let call = self.state().clients.queues.pop(client)?;
             sleep(Duration::from_nanos(nanos(call.at).saturating_sub(kernel::now()))).await;
             return Some(call);
@@ -124,14 +131,8 @@ impl SharedRun {
             let state = &mut *self.state();
             let is_due =
                 |call: &Call<Data>| nanos(call.at) <= kernel::now() && !state.is_held(call);
-            let is_ready = state.clients.queues.next(client).is_some_and(is_due);
-            let queues = &mut state.clients.queues;
-            if is_ready || queues.are_dismissed {
-                queues.idle.remove(&client);
-                return Poll::Ready(queues.pop(client));
-            }
-            queues.idle.insert(client, cx.waker().clone());
-            Poll::Pending
+            let is_due = state.clients.queues.next(client).is_some_and(is_due);
+            state.clients.queues.poll_pop(client, is_due, cx)
         })
         .await
     }
@@ -140,7 +141,7 @@ impl SharedRun {
     async fn run_client(self, id: u16) {
         let (give_up, workload) = {
             let state = self.state();
-            let (Some(case), Some(workload)) = (&state.case, &state.clients.workload) else {
+            let (Some(case), Some(workload)) = (state.input.case(), &state.clients.workload) else {
                 return;
             };
             (case.clients.give_up, workload.clone())
@@ -151,7 +152,7 @@ impl SharedRun {
             let crash = self.crash_in(call.id).filter(|(_, after)| *after < give_up);
             let number = self.begin(&call, process, &workload);
             let start = kernel::now();
-            let is_calm = self.state().faults.healed;
+            let is_calm = self.state().faults.is_healed();
             let mut attempts = Attempts::start(&self, &workload, &call);
             let outcome = self.await_outcome(&call, attempts.outcome(), crash, give_up);
             let result = if let Some(result) = stragglers.beside(outcome).await {
@@ -186,7 +187,8 @@ impl SharedRun {
         crash: Option<(u32, Duration)>,
         give_up: Duration,
     ) -> Option<Answered> {
-        let Some((fault, after)) = crash.filter(|_| self.state().settings().hangs_up_early) else {
+        let Some((fault, after)) = crash.filter(|_| self.state().input.settings().hangs_up_early)
+        else {
             return timeout(crash.map_or(give_up, |(_, after)| after), outcome).await.ok();
         };
 
@@ -201,10 +203,10 @@ impl SharedRun {
         let result = timeout(give_up, first).await.ok()?;
         if result.is_none() {
             let mut state = self.state();
-            let client = state.client(call.client);
+            let client = state.topology.client(call.client);
             let text = || "the client hangs up right after its request".to_owned();
             state.note(EventKind::Fault, client, Some(Origin::Fault(fault)), &fault, text);
-            state.collector.add(Fact::Variation(Variation::EarlyHangUp));
+            state.findings.add(Fact::Variation(Variation::EarlyHangUp));
         }
         result
     }
@@ -224,6 +226,7 @@ impl SharedRun {
         Some((plan.fault(index).id, after))
     }
 
+    /// Records the start of a call, and arms the faults that count from it. Returns its number.
     pub(in crate::execution) fn begin(
         &self,
         call: &Call<Data>,
@@ -231,24 +234,23 @@ impl SharedRun {
         workload: &Workload,
     ) -> u32 {
         let mut state = self.state();
-        let number = state.clients.operations.started;
-        state.clients.operations.started += 1;
-        state.clients.open += 1;
+        let number = state.clients.begin_operation();
         state.meets_call();
         state.catch_up();
         state.trace.latest_call = Some(call.id);
         control::restart_packet_counts();
         // Removing a call then leaves the timing of its client's other calls unchanged.
-        if let Some(client) = state.clients.machines.get(usize::from(call.client))
-            && state.has_exact_calls()
+        if let Some(client) = state.topology.clients().get(usize::from(call.client))
+            && state.input.settings().exact_calls
         {
             control::rekey_links(*client, call.id.into());
         }
         state.arm(Some(Origin::Call(call.id)), None);
         state.set_breakpoints(call.id);
+
         let text = (workload.show)(&call.op).unwrap_or_default();
-        state.collector.begin(&text);
-        let node = state.client(call.client);
+        state.findings.collector.begin(&text);
+        let node = state.topology.client(call.client);
         let about = (call.id, text.clone());
         state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
         state.clients.record(call, process, number, What::Invoke(call.op.clone()));
@@ -267,23 +269,22 @@ impl SharedRun {
         told: Answered,
     ) -> u32 {
         let mut state = self.state();
-        state.clients.open -= 1;
+        state.clients.end_operation(told.is_ok());
         let (kind, what, text) = match told {
             Ok((ret, text)) => (EventKind::Ok, What::Ok(ret), text),
             Err(Failure::Fail(why)) => (EventKind::Fail, What::Fail(why.clone().into()), why),
             Err(Failure::Info(why)) => (EventKind::Info, What::Info, why),
         };
-        let mut next = process;
+
         if matches!(what, What::Ok(_)) {
-            state.clients.operations.succeeded += 1;
-            state.collector.succeed(number);
+            state.findings.collector.succeed(number);
         } else {
-            *state.clients.errors.entry(text.clone()).or_default() += 1;
+            state.clients.count_error(&text);
         }
-        if matches!(what, What::Info) {
-            next = state.clients.new_process();
-        }
-        let node = state.client(call.client);
+        // An operation whose outcome is unknown stays open, so its process can have no other.
+        let next = if matches!(what, What::Info) { state.clients.new_process() } else { process };
+
+        let node = state.topology.client(call.client);
         let about = (call.id, text.clone());
         state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
         state.check_availability(node, call.id, (kind != EventKind::Ok).then_some(&about.1));
@@ -294,36 +295,34 @@ impl SharedRun {
 }
 
 impl State {
-    /// `is_calm` is whether the call has begun after the heal.
+    /// Records whether a call's server has answered. `is_calm` is whether the call has begun after
+    /// the heal.
     fn note_ending(&mut self, call: &Call<Data>, ending: Ending, is_calm: bool) {
         match ending {
-            Ending::Answered => self.answers.add(call.to, call.id, self.faults.healed),
-            _ => self.answers.add_silence(call.id, is_calm && ending == Ending::Hung),
+            Ending::Answered => self.clients.answers.add(call.to, call.id, self.faults.is_healed()),
+            _ => self.clients.answers.add_silence(call.id, is_calm && ending == Ending::Hung),
         }
     }
 
     /// Records that the clients start. That ends the run that only collects declarations.
     pub(in crate::execution) fn start_workload(&mut self, workload: Workload) {
         self.allow_faults();
-        (self.clients.workload, self.clients.last_call) = (Some(workload), kernel::now());
+        self.clients.workload = Some(workload);
+        self.clients.last_call = kernel::now();
         control::interrupt();
         self.notify();
     }
 
-    pub(in crate::execution) fn has_exact_calls(&self) -> bool {
-        self.settings().exact_calls
-    }
-
     /// Hands the case's calls to their clients.
     pub(in crate::execution) fn plan_calls(&mut self) {
-        for call in self.case.as_ref().map(|case| case.calls.clone()).unwrap_or_default() {
+        for call in self.input.calls().to_vec() {
             self.plan_call(call);
         }
     }
 
     pub(in crate::execution) fn plan_call(&mut self, call: Call<Data>) {
-        if self.has_exact_calls() {
-            for at in [nanos(call.at)].into_iter().chain(self.wait_limit(&call)) {
+        if self.input.settings().exact_calls {
+            for at in [nanos(call.at)].into_iter().chain(self.input.wait_limit(&call)) {
                 self.agenda.add(at, Due::Call(call.client));
             }
         }

@@ -95,7 +95,7 @@ impl CallsHandle<'_> {
     /// Returns whether each operation waits for the time of its call.
     pub fn is_paced(self) -> bool {
         let state = self.shared.state();
-        state.case.is_some() && !state.settings().unpaced
+        !state.input.is_first_run() && !state.input.settings().unpaced
     }
 
     /// Takes a client's next call. With `waits`, first waits for its time.
@@ -111,16 +111,13 @@ impl CallsHandle<'_> {
     /// Returns the machines that clients call, or none if the test does not name its `servers`.
     pub fn servers(self) -> Vec<NodeId> {
         let state = self.shared.state();
-        state
-            .options
-            .servers
-            .map_or_else(Vec::new, |group| roles::members(state.names.iter(), group))
+        state.input.options.servers.map_or_else(Vec::new, |group| state.topology.named(group))
     }
 
     /// Returns whether the commands that replace a client are sampled on every server. Older cases
     /// have one sample, and the times of their faults depend on that.
     pub fn samples_every_server(self) -> bool {
-        self.shared.state().settings().follows(Rule::SamplesEveryServer)
+        self.shared.state().input.follows(Rule::SamplesEveryServer)
     }
 
     /// Returns the role and the server of the line of the plan with this number, if the test names
@@ -128,13 +125,13 @@ impl CallsHandle<'_> {
     pub fn assignment(self, id: u32) -> Option<Assignment> {
         let servers = Some(self.servers()).filter(|servers| !servers.is_empty())?;
         let state = self.shared.state();
-        let call = state.case.iter().flat_map(|case| &case.calls).find(|call| call.id == id);
-        Some(roles::assignment(id, call, &servers, state.options.admin))
+        let call = state.input.calls().iter().find(|call| call.id == id);
+        Some(roles::assignment(id, call, &servers, state.input.options.admin))
     }
 
     /// Returns the number of the case's calls that have ended.
     pub fn ended(self) -> u16 {
-        self.shared.state().clients.queues.ends.len().try_into().unwrap_or(u16::MAX)
+        self.shared.state().clients.queues.ended_count().try_into().unwrap_or(u16::MAX)
     }
 
     /// Gives up a turn for which the client has no operation, for example because it has exited.
@@ -153,17 +150,17 @@ impl CallsHandle<'_> {
     /// Adds a line for a call to the run's story, for a client that reports no operations.
     pub fn note_turn(self, client: u16, call: u32) {
         let mut state = self.shared.state();
-        let node = state.client(client);
+        let node = state.topology.client(client);
         let origin = Some(Origin::Call(call));
         state.note(EventKind::Mark, node, origin, &call, || format!("operation {call}"));
     }
 
     /// Records the start of an operation. Without a turn, no fault is aimed at it.
     pub fn begin(self, client: Option<u16>, turn: Option<Turn>, text: String) -> Operation {
-        let id = turn.as_ref().map_or_else(|| self.shared.state().script.take_id(), |turn| turn.0);
+        let id = turn.as_ref().map_or_else(|| self.shared.state().clients.take_id(), |turn| turn.0);
 
         // The body takes the number after the last client's.
-        let client = client.unwrap_or_else(|| self.shared.state().clients.count());
+        let client = client.unwrap_or_else(|| self.shared.state().topology.client_count());
 
         // The time and the target are placeholders: the program chooses whom it contacts.
         let call = Call { id, at: Duration::ZERO, client, to: NodeId(0), op: Data::Text(text) };

@@ -15,7 +15,7 @@
 //! *story* is the account of a run that the user reads, with a *column* for each participant.
 
 use super::{Driver, generated};
-use crate::execution::state::SharedRun;
+use crate::execution::state::{SharedRun, State};
 use crate::scenario::starts;
 use kernel::control;
 use std::time::Duration;
@@ -47,14 +47,14 @@ impl Driver {
 impl ClientsHandle<'_> {
     /// Returns the number of clients.
     pub fn count(self) -> u16 {
-        self.shared.state().clients.count()
+        self.shared.state().topology.client_count()
     }
 
     /// Returns a client's name. The numbers after the last client's name the story's columns for
     /// the final command, the setup and the script.
     pub fn name(self, client: u16) -> String {
         let state = self.shared.state();
-        state.name(state.client(client))
+        state.topology.name(state.topology.client(client))
     }
 
     /// Calls `run` with each client's quota to run the clients, and returns the quotas. Faults
@@ -75,7 +75,11 @@ impl ClientsHandle<'_> {
 
         let is_first_run = self.driver.seed().is_none();
         if is_first_run {
-            self.shared.state().build_clients(most);
+            {
+                let State { topology, input, .. } = &mut *self.shared.state();
+                topology.add_clients(most, input);
+            }
+
             // Without a case, this schedules no faults and only marks the end of startup. A server
             // that later fails to get ready is then a finding, not a configuration mistake.
             self.shared.state().allow_faults();
@@ -119,12 +123,13 @@ impl ClientsHandle<'_> {
         if is_counted || !self.is_loading() {
             self.shared.offer_before_clients();
         }
-        let mut quotas = self.shared.state().tell_quotas(if is_counted { quota } else { 0 });
+        let mut quotas =
+            self.shared.state().binding.tell_quotas(if is_counted { quota } else { 0 });
         if has_servers {
             quotas.fill(quota);
         }
 
-        if self.shared.state().has_late_clients() {
+        if self.shared.state().binding.has_late_clients() {
             self.bind();
         }
 
@@ -152,7 +157,7 @@ impl ClientsHandle<'_> {
             }
         }
 
-        let start = self.shared.state().case.as_ref().and_then(starts::of);
+        let start = self.shared.state().input.case().and_then(starts::of);
         let loading = self.shared.state().binding.loading.clone();
         if start.is_some_and(|start| start.only_loads)
             && loading.into_iter().any(|client| self.has_worked(client))
@@ -160,7 +165,7 @@ impl ClientsHandle<'_> {
             self.shared.state().binding.needs_late_clients = true;
             return std::future::pending().await;
         }
-        if self.shared.state().only_starts() {
+        if self.shared.state().binding.only_starts() {
             return self.driver.refuse("the run was meant to end after its start".into()).await;
         }
 
@@ -195,12 +200,12 @@ impl ClientsHandle<'_> {
     /// Returns whether the case has a shared start that is not over. The clients then load their
     /// programs, but must report nothing until [`bound`](Self::bound).
     pub fn is_loading(self) -> bool {
-        self.shared.state().binding.is_pending
+        self.shared.state().binding.is_pending()
     }
 
     /// Waits for the end of a shared start.
     pub async fn bound(self) {
-        self.shared.until(|state| !state.binding.is_pending).await;
+        self.shared.until(|state| !state.binding.is_pending()).await;
     }
 
     /// Closes or opens a client's gate. A closed gate pauses the client when it first tries to
@@ -213,7 +218,7 @@ impl ClientsHandle<'_> {
     /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].
     async fn idle_limit(self) -> Duration {
         const SAMPLE: Duration = Duration::from_secs(2);
-        let has_failed = self.shared.state().wrong.is_some();
+        let has_failed = self.shared.state().findings.has_verdict();
         if has_failed {
             return Duration::ZERO;
         }

@@ -69,8 +69,9 @@ impl CommandsHandle<'_> {
 
     /// Returns the entrypoint of a machine's container. If there is none, the run ends.
     pub async fn entrypoint(self, node: NodeId) -> Command {
-        let entrypoint = self.shared.state().entrypoint(node);
-        let Some(command) = entrypoint else { return std::future::pending().await };
+        let Some(command) = self.shared.entrypoint(node) else {
+            return std::future::pending().await;
+        };
         command
     }
 
@@ -83,7 +84,7 @@ impl CommandsHandle<'_> {
     pub fn take_role(self, role: Role) {
         // Credit the traffic so far to the previous command, which has used the same machine.
         self.driver.evidence().observe_commands();
-        self.shared.state().collector.own_commands.push((kernel::now(), role));
+        self.shared.state().findings.collector.begin_command(role);
     }
 
     /// Runs a command of the workload to its end.
@@ -134,7 +135,7 @@ impl CommandsHandle<'_> {
         let stdin = streams[0].as_raw_fd();
         let stdout = streams[1].as_raw_fd();
         let program = Program::new(command, &self.shared.folder(on)).with_streams(stdin, stdout);
-        let machine = self.shared.state().kernel_id(on);
+        let machine = self.shared.state().topology.kernel_id(on);
         let is_quiet = false;
         self.shared.run_job(machine, &program, is_quiet).await
     }
@@ -145,14 +146,13 @@ impl CommandsHandle<'_> {
             let machine;
             let program = {
                 let mut state = self.shared.state();
-                state.machines[node.index()].note_start();
-                let is_first_attempt =
-                    state.machines[node.index()].is_job_running.replace(true).is_none();
+                state.topology[node].note_start();
+                let is_first_attempt = state.topology[node].is_job_running.replace(true).is_none();
                 if is_first_attempt {
                     state.plan_early_crashes(node);
                 }
-                machine = state.kernel_id(node);
-                state.program(node, command).as_init()
+                machine = state.topology.kernel_id(node);
+                state.topology[node].program(command).as_init()
             };
 
             let is_quiet = false;
@@ -161,7 +161,7 @@ impl CommandsHandle<'_> {
 
             // A fault that kills the command clears the flag. If it is still set, the command has
             // ended by itself, and its status counts.
-            let machine = &mut self.shared.state().machines[node.index()];
+            let machine = &mut self.shared.state().topology[node];
             if machine.is_job_running.replace(false) == Some(true) {
                 machine.note_exit(output.status.success());
                 return output;

@@ -11,7 +11,7 @@
 use super::Driver;
 use crate::evidence::Fact;
 use crate::evidence::judge::{Actor, Event, Role};
-use crate::execution::state::SharedRun;
+use crate::execution::state::{SharedRun, State};
 use checkers::Verdict;
 use node::NodeId;
 use std::time::Duration;
@@ -42,11 +42,11 @@ impl EvidenceHandle<'_> {
 
         // A script may check that its faults have an effect. That check is bound to fail in a run
         // that omits them, so such a run ignores violations.
-        let lacks_faults = !state.omitted().is_empty();
-        match state.case {
+        let lacks_faults = !state.binding.omitted().is_empty();
+        match state.input.case() {
             // During added requests, a failure only keeps their results from being evidence.
-            Some(_) if state.recovery.counted.is_some() => {
-                state.recovery.observed.has_objection = true
+            Some(_) if state.driven.recovery.has_added_requests() => {
+                state.driven.recovery.observed.has_objection = true
             }
             Some(_) if lacks_faults => {}
             Some(_) => state.found(verdict),
@@ -56,7 +56,10 @@ impl EvidenceHandle<'_> {
 
     /// Compares a program's claim with the earlier ones. `source` is its file and line, or empty.
     pub fn claim(self, node: NodeId, name: &str, shape: probe::Shape<'_>, source: String) {
-        let violation = self.shared.state().claim(node, name, shape, source);
+        let violation = {
+            let State { findings, topology, .. } = &mut *self.shared.state();
+            findings.claim(topology, node, name, shape, source)
+        };
         violation.into_iter().for_each(|violation| self.violate(violation));
     }
 
@@ -74,7 +77,7 @@ impl EvidenceHandle<'_> {
 
     /// Reports something that has happened at a time.
     pub fn report_at(self, at: Duration, event: Event) {
-        self.shared.state().collector.report(nanos(at), event);
+        self.shared.state().findings.collector.report(nanos(at), event);
     }
 
     /// Reports something that happens now, after all that the commands have done so far.
@@ -86,8 +89,8 @@ impl EvidenceHandle<'_> {
     /// Collects the traffic so far of each client, and of the latest command that is no client.
     pub(super) fn observe_commands(self) {
         let mut state = self.shared.state();
-        let clients = (0..state.clients.count()).map(Role::Client);
-        let own = state.collector.own_commands.last().map(|(_, command)| *command);
+        let clients = (0..state.topology.client_count()).map(Role::Client);
+        let own = state.findings.collector.command_at(kernel::now());
         clients.chain(own).for_each(|command| state.observe(command));
     }
 
@@ -99,7 +102,7 @@ impl EvidenceHandle<'_> {
     /// Returns whether a command has used the network since this time.
     pub fn has_contact(self, command: Role, since: Duration) -> bool {
         self.observe_commands();
-        self.shared.state().collector.has_contact(command, nanos(since))
+        self.shared.state().findings.collector.has_contact(command, nanos(since))
     }
 
     /// Reports that a command on a machine has succeeded. Its evidence is what other machines have
@@ -121,8 +124,8 @@ impl EvidenceHandle<'_> {
         });
 
         if let Some(sent) = last_reply.map(|transfer| transfer.at) {
-            state.collector.report(kernel::now(), Event::Reply { to: role, sent });
-            state.collector.report(kernel::now(), Event::Exit(role));
+            state.findings.collector.report(kernel::now(), Event::Reply { to: role, sent });
+            state.findings.collector.report(kernel::now(), Event::Exit(role));
         }
     }
 }

@@ -50,13 +50,13 @@ impl FaultsHandle<'_> {
     /// This is for third-party servers, which would otherwise fail before the user's code does.
     /// PostgreSQL, crashed during a restart, can leave `postmaster.pid` empty and not start again.
     pub fn shelter(self, node: NodeId) {
-        self.shared.state().machines[node.index()].is_sheltered = true;
+        self.shared.state().topology[node].is_sheltered = true;
     }
 
     /// Returns whether this run ignores the script's orders for a kind of fault, to show what the
     /// case does without them.
     pub fn omits(self, kind: AnyKind) -> bool {
-        self.shared.state().omitted().includes(kind)
+        self.shared.state().binding.omitted().includes(kind)
     }
 
     /// Returns the faults on a call.
@@ -79,7 +79,7 @@ impl FaultsHandle<'_> {
         let is_scripted = false;
         state.note_injection(fault.kind.kind(), &[], is_scripted);
 
-        let node = state.client(client);
+        let node = state.topology.client(client);
         let id = state.faults.plan.fault(fault.index).id;
         state.note(EventKind::Fault, node, Some(Origin::Fault(id)), &id, || text.to_owned());
         true
@@ -91,7 +91,7 @@ impl FaultsHandle<'_> {
 
         // The kernel records some faults itself, so read its pending records first.
         state.catch_up();
-        !state.service.injected.is_empty()
+        !state.faults.injected().is_empty()
     }
 
     /// Returns whether no fault has taken effect yet, apart from wrong clocks. One that has ended
@@ -113,7 +113,7 @@ impl FaultsHandle<'_> {
     /// Returns whether a fault has hit the first start of any machine. A failed setup is then a
     /// finding about the system, and not a mistake in the test.
     pub fn has_crashed_early(self) -> bool {
-        self.shared.state().collector.facts.contains(&Fact::Hit(ServiceKind::EarlyCrash))
+        self.shared.state().findings.has(&Fact::Hit(ServiceKind::EarlyCrash))
     }
 
     /// Undoes the scripted faults.
@@ -124,7 +124,11 @@ impl FaultsHandle<'_> {
     /// Waits until no generated fault is in progress or to come, unless the system is starting.
     pub async fn ended(self) {
         self.shared
-            .until(|state| state.case.is_none() || state.is_starting || state.faults.healed)
+            .until(|state| {
+                state.input.is_first_run()
+                    || state.startup.is_starting()
+                    || state.faults.is_healed()
+            })
             .await;
     }
 
@@ -134,7 +138,7 @@ impl FaultsHandle<'_> {
     /// This test reads none, so it skips that wait after a *shared start*, a boot that many cases
     /// reuse. A case with its own start still waits in full.
     pub async fn heal_briefly(self) {
-        let awaits_backoff = !self.shared.state().has_loaded();
+        let awaits_backoff = !self.shared.state().binding.has_loaded;
         self.shared.await_recovery(awaits_backoff).await;
     }
 }

@@ -17,57 +17,30 @@ use std::io;
 use std::process::{Command, ExitStatus};
 use std::task::Poll;
 use std::time::Duration;
-use world::parts::{Act, nanos};
-
-/// For this long, nothing arrives on the connections that were open. A query then sees their
-/// transactions as they were, although it takes virtual time itself.
-const STANDSTILL: Duration = Duration::from_millis(500);
+use world::parts::nanos;
 
 /// The time of an inspection that begins only when the case has ended.
 const AT_END: u64 = u64::MAX;
 
-impl State {
-    /// Begins the inspection if its time has come. No further fault or call then starts.
-    pub(in crate::execution) fn inspect_if_due(&mut self, now: u64) {
-        let is_due = matches!(self.driven.inspection, Some(Inspection::At(at)) if at <= now);
-        if !is_due {
-            return;
-        }
-        self.driven.inspection = Some(Inspection::Begun);
+/// Checks that the case has reached the planned moment, and that the machine is up then.
+fn check_inspectable(state: &State, node: NodeId) -> io::Result<()> {
+    let State { findings, driven, topology, .. } = state;
+    let now = time(kernel::now());
+    let invalid = |why| Err(io::Error::new(io::ErrorKind::InvalidInput, why));
 
-        // Faults in progress still end, so that a crashed machine comes back.
-        self.cancel_faults();
-        self.agenda
-            .cancel(|due| !matches!(due, Due::Act(Act::Lift(_) | Act::Boot { .. } | Act::Heal)));
-        for client in &self.clients.machines {
-            let is_paused = true;
-            control::pause(*client, is_paused);
-        }
-
-        control::heal_network();
-        control::hold_connections(nanos(STANDSTILL));
-        self.notify();
+    if let Some(checkers::Verdict::Unknown(why)) = findings.verdict() {
+        return Err(io::Error::other(why.clone()));
     }
-
-    /// Checks that the case has reached the planned moment, and that the machine is up then.
-    fn check_inspectable(&self, node: NodeId) -> io::Result<()> {
-        let now = time(kernel::now());
-        let invalid = |why| Err(io::Error::new(io::ErrorKind::InvalidInput, why));
-
-        if let Some(checkers::Verdict::Unknown(why)) = &self.wrong {
-            return Err(io::Error::other(why.clone()));
-        }
-        if matches!(self.driven.inspection, Some(Inspection::At(at)) if at < AT_END) {
-            return invalid(format!("the case ends at {now}: choose an earlier time"));
-        }
-        if !self.machines[node.index()].is_started() {
-            let name = self.name(node);
-            return invalid(format!(
-                "{name} is down at {now}: choose a time after its start, or `export` its disk"
-            ));
-        }
-        Ok(())
+    if matches!(driven.inspection, Some(Inspection::At(at)) if at < AT_END) {
+        return invalid(format!("the case ends at {now}: choose an earlier time"));
     }
+    if !topology[node].is_started() {
+        let name = topology.name(node);
+        return invalid(format!(
+            "{name} is down at {now}: choose a time after its start, or `export` its disk"
+        ));
+    }
+    Ok(())
 }
 
 /// The controls for stopping a case for `tribunal exec`.
@@ -103,7 +76,7 @@ impl InspectionHandle<'_> {
     pub async fn due(self) {
         self.shared
             .until(|state| {
-                state.driven.inspection == Some(Inspection::Begun) || state.wrong.is_some()
+                state.driven.inspection == Some(Inspection::Begun) || state.findings.has_verdict()
             })
             .await;
     }
@@ -115,18 +88,18 @@ impl InspectionHandle<'_> {
     pub async fn run(self, node: NodeId, command: &Command) -> io::Result<ExitStatus> {
         let job = {
             let mut state = self.shared.state();
-            state.check_inspectable(node)?;
+            check_inspectable(&state, node)?;
 
             // An inspection without a time has not begun yet, so begin it now.
             state.inspect_if_due(AT_END);
 
             // A fault may have paused the machine.
-            let machine = state.kernel_id(node);
+            let machine = state.topology.kernel_id(node);
             let is_paused = false;
             control::pause(machine, is_paused);
 
             let is_quiet = false;
-            control::start_job(machine, &state.program(node, command).attached(), is_quiet)
+            control::start_job(machine, &state.topology[node].program(command).attached(), is_quiet)
         };
         let job = job.map_err(|why| io::Error::new(io::ErrorKind::NotFound, why))?;
 

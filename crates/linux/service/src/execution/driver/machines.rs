@@ -7,6 +7,7 @@
 
 use super::Driver;
 use crate::execution::state::SharedRun;
+use crate::execution::state::machine::Supervisor;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -27,59 +28,59 @@ impl Driver {
 impl MachinesHandle<'_> {
     /// Returns how often a machine has started.
     pub fn incarnation(self, node: NodeId) -> u32 {
-        self.shared.state().machines.get(node.index()).map_or(0, |machine| machine.incarnation)
+        self.shared.state().topology.get(node).map_or(0, |machine| machine.incarnation)
     }
 
     /// Returns whether a machine's program has failed soon after its start, and has not worked
     /// since.
     pub fn keeps_exiting(self, node: NodeId) -> bool {
-        self.shared.state().keeps_exiting(node)
+        self.shared.state().topology.keeps_exiting(node)
     }
 
     /// Restarts a machine's program when it exits with one of `statuses`, or with any if `None`.
     pub fn supervise(self, node: NodeId, statuses: Option<Vec<i32>>) {
-        self.shared.state().driven.supervised.insert(node, statuses);
+        self.shared.state().topology[node].supervisor.get_or_insert_default().statuses = statuses;
     }
 
     /// Restarts a machine's program whenever it fails. An exit with status 0 is unexpected.
     pub fn supervise_failures(self, node: NodeId) {
-        self.supervise(node, None);
-        self.shared.state().driven.never_succeed.insert(node);
+        let supervisor = Supervisor { statuses: None, rejects_success: true };
+        self.shared.state().topology[node].supervisor = Some(supervisor);
     }
 
     /// Returns whether a scripted fault keeps a machine down.
     pub fn is_stopped(self, node: NodeId) -> bool {
-        self.shared.state().machines[node.index()].scripted.is_stopped
+        self.shared.state().topology[node].scripted.is_stopped
     }
 
     /// Returns whether a machine's program has got `SIGTERM`, and is still there.
     pub fn is_stopping(self, node: NodeId) -> bool {
-        self.shared.state().machines[node.index()].stopping.is_some()
+        self.shared.state().topology[node].stopping.is_some()
     }
 
     /// Returns the time since a machine's process has started.
     pub fn uptime(self, node: NodeId) -> Duration {
-        Duration::from_nanos(kernel::now() - self.shared.state().machines[node.index()].started_at)
+        Duration::from_nanos(self.shared.state().topology[node].uptime())
     }
 
     /// Returns whether a machine's process is running.
     pub fn is_up(self, node: NodeId) -> bool {
-        self.shared.state().machines[node.index()].up
+        self.shared.state().topology[node].up
     }
 
     /// Makes all changes to a machine's disk durable, so that no power loss can undo them.
     pub fn flush(self, node: NodeId) {
-        control::flush(self.shared.state().kernel_id(node));
+        control::flush(self.shared.state().topology.kernel_id(node));
     }
 
     /// Returns the machine with a name.
     pub fn find(self, name: &str) -> Option<NodeId> {
         let state = self.shared.state();
-        (0..state.machines.len() as u16).map(NodeId).find(|node| state.name(*node) == name)
+        state.topology.nodes().find(|node| state.topology.name(*node) == name)
     }
 
     /// Waits until a machine has failed, such as by an exit.
     pub async fn failure(self) {
-        self.shared.until(|state| state.wrong.is_some()).await;
+        self.shared.until(|state| state.findings.has_verdict()).await;
     }
 }

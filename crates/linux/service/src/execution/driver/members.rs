@@ -28,7 +28,7 @@ impl MembersHandle<'_> {
     /// older than that variable.
     pub fn names(self, node: NodeId) -> Option<String> {
         let state = self.shared.state();
-        state.settings().follows(Rule::MemberNames).then(|| state.current_members(node))
+        state.input.follows(Rule::MemberNames).then(|| state.topology.current_members(node))
     }
 
     /// Carries out the case's replacement, if it has one.

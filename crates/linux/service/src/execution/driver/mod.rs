@@ -128,7 +128,7 @@ impl Driver {
 
     /// Returns the case's seed, or `None` in the first run, which has no case.
     pub fn seed(&self) -> Option<u64> {
-        self.shared.state().case.as_ref().map(|case| case.seed.0)
+        self.shared.state().input.case().map(|case| case.seed.0)
     }
 
     /// Returns the time since the run started.
@@ -138,7 +138,7 @@ impl Driver {
 
     /// Returns a machine's name.
     pub fn name(&self, node: NodeId) -> String {
-        self.shared.state().name(node)
+        self.shared.state().topology.name(node)
     }
 
     /// Ends the run without a verdict, because the test has a mistake.
@@ -149,7 +149,7 @@ impl Driver {
     /// Returns the kernel's id of a client's machine, or of the body's for `None`.
     fn machine(&self, client: Option<u16>) -> kernel::Id {
         client.map_or(kernel::Id::TEST, |client| {
-            self.shared.state().clients.machines[usize::from(client)]
+            self.shared.state().topology.clients()[usize::from(client)]
         })
     }
 

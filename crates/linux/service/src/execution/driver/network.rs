@@ -57,8 +57,8 @@ impl NetworkHandle<'_> {
     /// Returns whether programs resolve names through DNS.
     pub fn has_name_server(self) -> bool {
         let state = self.shared.state();
-        state.settings().name_server
-            || state.machines.iter().all(|machine| machine.container.is_some())
+        state.input.settings().name_server
+            || state.topology.machines().all(|machine| machine.container.is_some())
     }
 
     /// Makes every UDP socket queue any number of datagrams, so that only faults drop them.
@@ -71,7 +71,7 @@ impl NetworkHandle<'_> {
     pub fn is_link_impaired(self, client: u16, node: NodeId, since: Duration) -> bool {
         let mut state = self.shared.state();
         state.catch_up();
-        let client = state.client(client);
+        let client = state.topology.client(client);
 
         let slows = |kind: &Kind| match *kind {
             Kind::SlowLink { from, to, .. } => {
@@ -79,11 +79,11 @@ impl NetworkHandle<'_> {
             }
             _ => false,
         };
-        let mut recent = state.faults.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
+        let mut recent = state.faults.injected_at().iter().filter(|(_, at)| **at >= nanos(since));
         let links = &state.faults.links;
         let is_slow = links.slowness(client, node).max(links.slowness(node, client)) > 0;
         let has_packet_fault =
-            state.driven.packet_fault_at.get(&client).is_some_and(|at| *at >= nanos(since));
+            state.faults.packet_fault_at.get(&client).is_some_and(|at| *at >= nanos(since));
 
         // A slowdown that is already over shows only in the list of injected faults.
         is_slow
@@ -96,10 +96,10 @@ impl NetworkHandle<'_> {
         let mut state = self.shared.state();
         state.catch_up();
 
-        let to = state.client(client);
+        let to = state.topology.client(client);
         let mut recent =
             state.trace.transfers.iter().rev().take_while(|transfer| transfer.at >= nanos(since));
-        let is_node = |id: NodeId| id.index() < state.machines.len();
+        let is_node = |id: NodeId| state.topology.is_node(id);
         recent.any(|transfer| {
             transfer.is_send && transfer.address.to == to && is_node(transfer.address.from)
         })
@@ -146,6 +146,6 @@ impl NetworkHandle<'_> {
     }
 
     fn kernel_id(self, node: NodeId) -> kernel::Id {
-        self.shared.state().kernel_id(node)
+        self.shared.state().topology.kernel_id(node)
     }
 }

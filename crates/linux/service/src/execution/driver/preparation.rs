@@ -54,7 +54,8 @@ impl PreparationHandle<'_> {
             let mut state = self.shared.state();
             // Cached disks stay valid only while these files of the host are unchanged.
             let reads = control::host_reads().into_iter();
-            state.setups.host_reads = reads.map(|(path, kind)| (path.into(), kind)).collect();
+            state.startup.setups.host_reads =
+                reads.map(|(path, kind)| (path.into(), kind)).collect();
 
             // A run without a case ends as soon as it has declared a workload.
             state.start_workload(generated(1, self.shared.options()));
@@ -69,14 +70,14 @@ impl PreparationHandle<'_> {
         // Later runs resume at this date. It is rounded up, so that no file is from their future.
         let date = UNIX_EPOCH.elapsed().ok().map(|time| time.as_secs() + 1);
         let mut state = self.shared.state();
-        state.setups.images = [(SHARED_FILES.to_owned(), control::shared_files())].into();
-        state.setups.date = date;
+        state.startup.setups.images = [(SHARED_FILES.to_owned(), control::shared_files())].into();
+        state.startup.setups.date = date;
 
         // A step has a name to save under only if it has no image yet.
         for &node in order {
             if let Some(step) = state.begin_step(node) {
-                let image = control::image(state.kernel_id(node));
-                state.setups.images.insert(step, image);
+                let image = control::image(state.topology.kernel_id(node));
+                state.startup.setups.images.insert(step, image);
             }
         }
     }
@@ -90,7 +91,7 @@ impl PreparationHandle<'_> {
         for &node in order {
             let mut state = self.shared.state();
             state.set_down(node);
-            let machine = &mut state.machines[node.index()];
+            let machine = &mut state.topology[node];
 
             // Without its code, the machine never starts again.
             machine.code = None;
@@ -102,7 +103,7 @@ impl PreparationHandle<'_> {
         }
 
         for node in running {
-            let grace = self.shared.state().machines[node.index()].grace;
+            let grace = self.shared.state().topology[node].grace;
             self.shared.terminate(node, grace.unwrap_or_default());
             self.driver.poll(|| !machines.is_stopping(node)).await;
         }
@@ -117,8 +118,8 @@ impl PreparationHandle<'_> {
 
         // Beginning a step that already has an image restores that image.
         let mut state = self.shared.state();
-        for node in 0..state.machines.len() as u16 {
-            state.begin_step(NodeId(node));
+        for node in state.topology.nodes() {
+            state.begin_step(node);
         }
         control::restore_shared_files(shared_files);
     }

@@ -53,8 +53,8 @@ impl ReadinessHandle<'_> {
 
         // The upgrade continues after a pause. Interrupt the kernel, so that the run sees this new
         // entry in its agenda.
-        if state.deployed() == Some(node) {
-            state.service.is_settling = true;
+        if state.faults.rollout.deployed(&state.topology) == Some(node) {
+            state.faults.rollout.settle();
             state.agenda.add(kernel::now() + nanos(ROLLOUT_PAUSE), Due::Deployed);
             control::interrupt();
         }
@@ -62,8 +62,9 @@ impl ReadinessHandle<'_> {
 
     /// Waits until a rolling upgrade has restarted a machine, and returns that machine.
     pub async fn deployment(self) -> Option<NodeId> {
-        self.shared.until(|state| state.deployed().is_some()).await;
-        self.shared.state().deployed()
+        self.shared.until(|state| state.faults.rollout.deployed(&state.topology).is_some()).await;
+        let state = self.shared.state();
+        state.faults.rollout.deployed(&state.topology)
     }
 
     /// Like `Machine::wait_until_healthy`. Returns whether there was anything to wait for.

@@ -63,22 +63,22 @@ impl Driver {
 impl RecoveryHandle<'_> {
     /// Returns whether this run shows what the case does without any faults, even scripted ones.
     pub fn is_control(self) -> bool {
-        self.shared.state().omitted() == crate::kinds::ALL_KINDS
+        self.shared.state().binding.omitted() == crate::kinds::ALL_KINDS
     }
 
     /// Returns whether the case has a recovery phase. Those of earlier releases do not.
     pub fn is_enabled(self) -> bool {
-        self.shared.state().settings().watch_s.is_some()
+        self.shared.state().input.settings().watch_s.is_some()
     }
 
     /// Returns whether the requests that only decide recovery have begun.
     pub fn is_added(self) -> bool {
-        self.shared.state().recovery.counted.is_some()
+        self.shared.state().driven.recovery.has_added_requests()
     }
 
     /// Returns the results of the controls, if the case is running again with them.
     fn controls(self) -> Option<Box<Controls>> {
-        match self.shared.state().patience() {
+        match self.shared.state().binding.patience() {
             Patience::Repeats(controls) => Some(controls),
             _ => None,
         }
@@ -93,10 +93,10 @@ impl RecoveryHandle<'_> {
         let mut extra = Duration::ZERO;
         {
             let mut state = self.shared.state();
-            state.recovery.ready_at = driver.now();
-            state.recovery.held_connections = control::held_connections();
-            if let Some(seconds) = state.settings().extra_wait_s
-                && state.patience() == Patience::Waits
+            state.driven.recovery.ready_at = driver.now();
+            state.driven.recovery.held_connections = control::held_connections();
+            if let Some(seconds) = state.input.settings().extra_wait_s
+                && state.binding.patience() == Patience::Waits
             {
                 extra = Duration::from_secs(seconds.into());
             }
@@ -116,7 +116,7 @@ impl RecoveryHandle<'_> {
     pub async fn watch(self, time: Option<Duration>) -> bool {
         let began = self.driver.now();
         let is_idle = self.shared.options().has_no_workload;
-        let Some(usual_seconds) = self.shared.state().settings().watch_s else {
+        let Some(usual_seconds) = self.shared.state().input.settings().watch_s else {
             // A case from an earlier release keeps its fixed wait, so that it replays as saved.
             self.shared.state().driven.watched = Some(Default::default());
             self.shared.recover_until(nanos(began + time.unwrap_or(OLD_WATCH))).await;
@@ -136,7 +136,7 @@ impl RecoveryHandle<'_> {
             let wait = {
                 let mut state = self.shared.state();
                 let well = rule.quiet_time(&state);
-                let recovery = &mut state.recovery;
+                let recovery = &mut state.driven.recovery;
                 let ready = recovery.ready_at;
                 let now = self.driver.now();
 
@@ -158,25 +158,23 @@ impl RecoveryHandle<'_> {
     pub async fn idle_until(self, time: Duration) {
         self.throttle_restarts();
         self.shared.recover_until(nanos(time)).await;
-        self.shared.state().recovery.throttle = None;
+        self.shared.state().driven.recovery.throttle = None;
     }
 
     fn throttle_restarts(self) {
         let throttle = if self.controls().is_some() { PATIENT_THROTTLE } else { BRIEF_THROTTLE };
-        self.shared.state().recovery.throttle = Some(throttle);
+        self.shared.state().driven.recovery.throttle = Some(throttle);
     }
 
     /// Returns when the faults ended.
     pub fn healed_at(self) -> Duration {
-        let state = self.shared.state();
-        let heal = state.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
-        Duration::from_nanos(heal.map_or(0, |event| event.at))
+        Duration::from_nanos(self.shared.state().trace.healed_at().unwrap_or(0))
     }
 
     /// Returns how many failures the dead connections of pools may excuse, for a command that has
     /// been failing for this long.
     pub fn dead_connections(self, elapsed: Duration) -> usize {
-        let pool = self.shared.state().recovery.held_connections.min(MAX_POOL);
+        let pool = self.shared.state().driven.recovery.held_connections.min(MAX_POOL);
         if elapsed < DRAIN_LIMIT { pool } else { 0 }
     }
 
@@ -188,15 +186,15 @@ impl RecoveryHandle<'_> {
         });
         let since = last_change.map_or(0, |event| event.at);
 
-        let operations = &state.recovery.observed.workload;
+        let operations = &state.driven.recovery.observed.workload;
         if !operations.is_empty() {
             return shows_recovery(operations.iter().filter(|asked| nanos(asked.start) >= since));
         }
 
         // The workload reports no operations, so its network traffic has to stand in for them.
-        let roles = (0..state.clients.count()).map(Role::Client).chain([Role::Script]);
+        let roles = (0..state.topology.client_count()).map(Role::Client).chain([Role::Script]);
         let traffic = roles
-            .filter_map(|role| state.collector.traffic(role, since))
+            .filter_map(|role| state.findings.collector.traffic(role, since))
             .max_by_key(|asked| asked.response);
         shows_recovery(traffic.iter())
     }
@@ -206,7 +204,7 @@ impl RecoveryHandle<'_> {
     pub fn next_round(self) -> Option<Duration> {
         let controls = self.controls();
         let min_rounds = if self.is_control() { 2 } else { 1 };
-        let recovery = &self.shared.state().recovery;
+        let recovery = &self.shared.state().driven.recovery;
 
         if recovery.observed.rounds.len() < min_rounds {
             return Some(Duration::ZERO);
@@ -233,7 +231,7 @@ impl RecoveryHandle<'_> {
         self.shared.recover_until(nanos(self.driver.now() + pause) + 1).await;
         let state = &mut *self.shared.state();
 
-        state.recovery.counted.get_or_insert(state.clients.operations);
+        state.driven.recovery.counted.get_or_insert(state.clients.operations());
 
         // The run's finish timeout counts from `recovered_at` at the earliest. Postpone it, so that
         // a round that uses all of its `limit` is not reported as a stuck test.
@@ -243,9 +241,9 @@ impl RecoveryHandle<'_> {
     /// Runs a command as one round. `command` returns whether it has ended within its time limit.
     pub async fn round(self, role: Role, command: impl Future<Output = bool>) {
         let began = self.driver.now();
-        self.shared.state().recovery.observed.rounds.push(Vec::new());
+        self.shared.state().driven.recovery.observed.rounds.push(Vec::new());
         {
-            let recovery = &mut self.shared.state().recovery;
+            let recovery = &mut self.shared.state().driven.recovery;
             recovery.round_began = began;
             recovery.is_in_round = true;
         }
@@ -254,13 +252,13 @@ impl RecoveryHandle<'_> {
 
         let state = &mut *self.shared.state();
         state.observe(role);
-        state.recovery.is_in_round = false;
+        state.driven.recovery.is_in_round = false;
 
         // A command that reports no operations is judged by its traffic. If it hangs, it counts as
         // unanswered, even if it has read a server's greeting first.
-        if let Some(round) = state.recovery.observed.rounds.last_mut()
+        if let Some(round) = state.driven.recovery.observed.rounds.last_mut()
             && round.is_empty()
-            && let Some(mut traffic) = state.collector.traffic(role, nanos(began))
+            && let Some(mut traffic) = state.findings.collector.traffic(role, nanos(began))
         {
             if !has_ended {
                 traffic.response = Response::Silent;
@@ -273,8 +271,7 @@ impl RecoveryHandle<'_> {
     pub fn replier(self, command: Role, since: Duration) -> Option<u16> {
         let mut state = self.shared.state();
         state.observe(command);
-        let (at, node) = state.collector.repliers.get(&command)?;
-        (*at >= nanos(since)).then_some(node.0)
+        state.findings.collector.replier(command, nanos(since)).map(|node| node.0)
     }
 
     /// Records how an operation is about to end: in the current round, or else in the workload.
@@ -285,7 +282,7 @@ impl RecoveryHandle<'_> {
         }
         SECRETS.mask(&mut asked.function);
 
-        let recovery = &mut self.shared.state().recovery;
+        let recovery = &mut self.shared.state().driven.recovery;
         recovery.ending = Some(asked.clone());
         if recovery.is_in_round
             && let Some(round) = recovery.observed.rounds.last_mut()
@@ -307,14 +304,14 @@ impl RecoveryHandle<'_> {
     pub fn end_repeats(self, is_accepted: bool) {
         let controls = self.controls();
         let state = &mut *self.shared.state();
-        let observed = &mut state.recovery.observed;
+        let observed = &mut state.driven.recovery.observed;
         observed.has_objection |= !is_accepted;
         if observed.has_objection {
             return;
         }
 
         if controls.is_some_and(|controls| observed.health(&controls) == Health::Healthy) {
-            state.collector.report(kernel::now(), Event::Confirmed);
+            state.findings.collector.report(kernel::now(), Event::Confirmed);
         }
     }
 }
@@ -335,16 +332,17 @@ impl QuietRule {
     /// wait needs a reason.
     fn quiet_time(&self, state: &State) -> Duration {
         // A restart policy can hide a crash loop, such as a worker that dies 20 s after each start.
-        let mut supervised = state.driven.supervised.keys();
-        let may_loop = supervised.any(|node| state.machines[node.index()].incarnation > 1);
+        let mut supervised =
+            state.topology.machines().filter(|machine| machine.supervisor.is_some());
+        let may_loop = supervised.any(|machine| machine.incarnation > 1);
 
         // A control must show whether a service, such as a migration, also exits without faults.
-        let mut lifecycles = state.machines.iter().flat_map(|machine| &machine.life);
+        let mut lifecycles = state.topology.machines().flat_map(|machine| &machine.life);
         let may_finish = lifecycles.any(|life| life.rules.may_finish);
 
         if may_loop || self.is_idle || (self.is_control && may_finish) {
             self.long
-        } else if self.is_control || !state.service.injected.is_empty() {
+        } else if self.is_control || !state.faults.injected().is_empty() {
             self.usual
         } else {
             // There was no fault to recover from.

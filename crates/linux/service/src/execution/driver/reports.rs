@@ -73,7 +73,7 @@ impl ReportsHandle<'_> {
         let report = poll_fn(|cx| take().map_or_else(|| self.shared.wait(cx), Poll::Ready)).await;
 
         // Translate the kernel's id of the machine into the id that the trace uses.
-        let node = self.shared.state().column(report.machine).unwrap_or(NodeId(0));
+        let node = self.shared.state().topology.column(report.machine).unwrap_or(NodeId(0));
         Written { text: String::from_utf8_lossy(&report.bytes).into_owned(), node, report }
     }
 }

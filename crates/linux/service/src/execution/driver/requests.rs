@@ -9,7 +9,7 @@
 
 use super::{Driver, Turn};
 use crate::execution::secrets::{SECRETS, add_credential};
-use crate::execution::state::{SharedRun, State};
+use crate::execution::state::SharedRun;
 use crate::protocol::Patience;
 use crate::scenario::config::Rule;
 use crate::scenario::sweep;
@@ -17,35 +17,12 @@ use explorer::output::one_line;
 use history::requests::{Entry, Reply, Requests, Serial};
 use kernel::control;
 use std::time::Duration;
-use world::EventKind;
 use world::parts::nanos;
 
 /// The most lines of the machines' output that are quoted with a failed command.
 const MAX_LOG_LINES: usize = 3;
 /// Lines with these words are quoted in preference to others. No verdict depends on them.
 const ERROR_WORDS: [&str; 4] = ["error", "exception", "fatal", "panic"];
-
-impl State {
-    /// Describes the faults and the holds that have struck.
-    pub(in crate::execution) fn struck(&self) -> Vec<String> {
-        let mut faults: Vec<_> = self
-            .trace
-            .events
-            .iter()
-            .filter(|event| event.what == EventKind::Fault)
-            .cloned()
-            .collect();
-        // One fault can leave several events at the same time.
-        faults.dedup_by_key(|event| (event.at, event.origin));
-        self.tag_holds(&mut faults);
-        self.name_faults(&mut faults);
-
-        faults
-            .iter()
-            .map(|event| SECRETS.masked(format!("{}: {}", self.name(event.node), event.text)))
-            .collect()
-    }
-}
 
 /// The controls for the commands of `[requests]`, and their log.
 #[derive(Clone, Copy)]
@@ -71,7 +48,7 @@ impl RequestsHandle<'_> {
     /// snapshot, which serves all scenes.
     pub fn scene(self) -> Option<String> {
         self.shared.offer_before_clients();
-        self.shared.state().tell_scene()
+        self.shared.state().binding.tell_scene()
     }
 
     /// Masks a credential in all that leaves the run, apart from its log.
@@ -81,28 +58,28 @@ impl RequestsHandle<'_> {
 
     /// Returns what to run instead of the case, if this is a serial run.
     pub fn serial(self) -> Option<Serial> {
-        self.shared.state().serial()
+        self.shared.state().binding.serial()
     }
 
     /// Returns whether this run gives the system all the time that it may take.
     pub fn is_patient(self) -> bool {
-        self.shared.state().patience() == Patience::Waits
+        self.shared.state().binding.patience() == Patience::Waits
     }
 
     /// Returns whether this is a [prompt run](crate::judging::Run::Prompt).
     pub fn is_prompt(self) -> bool {
-        self.shared.state().patience() == Patience::Hurries
+        self.shared.state().binding.patience() == Patience::Hurries
     }
 
     /// Returns whether the case was saved when a repeat still preceded the late reading, no link
     /// was repeated, and no session was renewed.
     pub fn has_old_ending(self) -> bool {
-        !self.shared.state().settings().follows(Rule::RepeatsAfterReading)
+        !self.shared.state().input.follows(Rule::RepeatsAfterReading)
     }
 
     /// Returns whether the case is from the sweep.
     pub fn is_swept(self) -> bool {
-        self.shared.state().case.as_ref().is_some_and(sweep::has)
+        self.shared.state().input.case().is_some_and(sweep::has)
     }
 
     /// Records that a client now sends a request which the test's `duplicate` setting allows to be
@@ -114,7 +91,7 @@ impl RequestsHandle<'_> {
     /// Returns the name of a call's request.
     pub fn request_of(self, turn: &Turn) -> Option<String> {
         let state = self.shared.state();
-        let case = state.case.as_ref()?;
+        let case = state.input.case()?;
         let call = case.calls.iter().find(|call| call.id == turn.id())?;
         call.op.to().ok()
     }
@@ -127,7 +104,7 @@ impl RequestsHandle<'_> {
     /// Returns whether the case was saved before runs had late readings, emptied pools and kept
     /// the setup's writes whole. It must run as it did.
     pub fn is_old_case(self) -> bool {
-        !self.shared.state().settings().follows(Rule::LateReadings)
+        !self.shared.state().input.follows(Rule::LateReadings)
     }
 
     /// Returns whether a fault has taken effect. See [`Reply::follows_fault`].
@@ -137,13 +114,13 @@ impl RequestsHandle<'_> {
 
     /// Returns the [`Entry::clock_error`] of a command that ends now.
     pub fn clock_error(self) -> Duration {
-        self.shared.state().clock_error()
+        self.shared.state().faults.clock_error()
     }
 
     /// Returns the shapes of the replies that a [patient run](crate::judging::Run::Patient) takes
     /// for errors.
     pub fn error_shapes(self) -> Vec<u64> {
-        self.shared.state().error_shapes()
+        self.shared.state().binding.error_shapes()
     }
 
     /// Sets whether the network may deliver one write in two pieces.
@@ -160,7 +137,7 @@ impl RequestsHandle<'_> {
         let mut lines = Vec::new();
         let mut errors = Vec::new();
         for event in state.trace.events.iter().filter(|event| event.at >= nanos(since)) {
-            let is_machine = event.node.index() < state.machines.len();
+            let is_machine = state.topology.is_node(event.node);
             // A rule of dashes says nothing.
             if is_machine && event.is_log() && event.text.contains(char::is_alphanumeric) {
                 lines.push(event);
@@ -178,7 +155,9 @@ impl RequestsHandle<'_> {
         let chosen = if errors.is_empty() { lines } else { errors };
         chosen[chosen.len().saturating_sub(MAX_LOG_LINES)..]
             .iter()
-            .map(|event| SECRETS.masked(format!("{}: {}", state.name(event.node), event.text)))
+            .map(|event| {
+                SECRETS.masked(format!("{}: {}", state.topology.name(event.node), event.text))
+            })
             .map(|line| one_line(line.trim_end()))
             .collect()
     }

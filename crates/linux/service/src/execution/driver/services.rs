@@ -35,12 +35,12 @@ impl ServicesHandle<'_> {
     /// Returns whether services live as under Docker. In the cases of earlier releases, they have
     /// only the keys of a `tribunal.toml`.
     pub fn follows_docker(self) -> bool {
-        self.shared.state().settings().follows(Rule::DockerLifecycle)
+        self.shared.state().input.follows(Rule::DockerLifecycle)
     }
 
     /// Gives a machine's container a life cycle.
     pub fn manage(self, node: NodeId, mut rules: Rules) {
-        let machine = &mut self.shared.state().machines[node.index()];
+        let machine = &mut self.shared.state().topology[node];
         let image_times =
             machine.container.as_ref().map(|container| container.image.health).unwrap_or_default();
 
@@ -51,12 +51,12 @@ impl ServicesHandle<'_> {
 
     /// Returns the state of a machine that has a life cycle.
     pub fn status(self, node: NodeId) -> Option<Status> {
-        self.shared.state().machines[node.index()].life.as_ref().map(|life| life.status)
+        self.shared.state().topology[node].life.as_ref().map(|life| life.status)
     }
 
     /// Waits until a machine has ended as a one-off task.
     pub async fn finished(self, node: NodeId) {
-        self.shared.until(|state| state.machines[node.index()].is_finished()).await;
+        self.shared.until(|state| state.topology[node].is_finished()).await;
     }
 
     /// Returns how long a service waits for the readiness of a dependency that only has to start
@@ -65,7 +65,7 @@ impl ServicesHandle<'_> {
     /// Docker does not wait, and neither does an *eager* case, which looks for races at the start.
     /// The other cases do, so that one such race does not hide all other bugs.
     pub fn dependency_wait(self) -> Duration {
-        let is_eager = self.shared.state().settings().eager;
+        let is_eager = self.shared.state().input.settings().eager;
 
         // The dependency may itself need the waiting service. Giving up halfway leaves it time to
         // get ready before its own timeout.
@@ -93,7 +93,9 @@ impl ServicesHandle<'_> {
         node: NodeId,
         is_excused: impl Fn() -> bool,
     ) -> Result<bool, String> {
-        let Some(command) = self.shared.state().health_check(node) else { return Ok(false) };
+        let Some(command) = self.shared.state().topology[node].health_check() else {
+            return Ok(false);
+        };
         let machines = self.driver.machines();
         let began = self.driver.now();
         let times = self.lifecycle(node).rules.health;
@@ -104,7 +106,7 @@ impl ServicesHandle<'_> {
             let result = self.probe(node, &command, times.timeout).await;
 
             let counts = result.is_ok() || !is_excused();
-            let is_unhealthy = match &mut self.shared.state().machines[node.index()].life {
+            let is_unhealthy = match &mut self.shared.state().topology[node].life {
                 Some(life) if counts => life.probe(uptime, result.is_ok()) == Status::Unhealthy,
                 _ => false,
             };
@@ -123,7 +125,7 @@ impl ServicesHandle<'_> {
 
     /// Returns a copy of a machine's life cycle.
     fn lifecycle(self, node: NodeId) -> Lifecycle {
-        self.shared.state().machines[node.index()].life.clone().unwrap_or_default()
+        self.shared.state().topology[node].life.clone().unwrap_or_default()
     }
 
     /// Runs a health check once. The error says how it has failed.
@@ -147,7 +149,7 @@ impl ServicesHandle<'_> {
     /// - `Some(false)`: a kill without warning.
     /// - `None`: ends the override.
     pub fn plan_stops(self, node: NodeId, is_planned: Option<bool>) {
-        self.shared.state().machines[node.index()].is_stop_planned = is_planned;
+        self.shared.state().topology[node].is_stop_planned = is_planned;
     }
 
     /// Gives a machine that is down the disk that it had before its first start.

@@ -38,7 +38,7 @@ impl StoryHandle<'_> {
     /// nothing is counted once they have begun.
     pub fn mark(self, label: String) {
         if !self.driver.recovery().is_added() {
-            *self.shared.state().marks.entry(label).or_default() += 1;
+            self.shared.state().findings.count_mark(label);
         }
     }
 

@@ -5,10 +5,12 @@
 //! a call had started during that process's lifetime, or if the fault was placed at a system call.
 //! A disk fault is effective if it affected a system call.
 
+use crate::execution::machines::stops::grace;
 use crate::execution::scheduler::{self, Scheduling};
 use crate::execution::state::agenda::{Due, FIRST_CALL_STOP, FIRST_STOP};
+use crate::execution::state::driven::Inspection;
 use crate::execution::state::faults::MachineAction;
-use crate::execution::state::machine::Code;
+use crate::execution::state::machine::Machine;
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::starts::is_wrong_clock;
 use checkers::Verdict;
@@ -28,6 +30,10 @@ const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// How often an overdue heal checks whether a stall has ended.
 const STALL_POLL: Duration = Duration::from_millis(500);
 
+/// For this long after an inspection begins, nothing arrives on the connections that were open. A
+/// query then sees their transactions as they were, although it takes virtual time itself.
+const STANDSTILL: Duration = Duration::from_millis(500);
+
 /// Performs the scheduled actions in order. Between actions, a thread may stop at a system call
 /// that has a fault placed on it. This function then injects that fault. It also polls the
 /// scheduler, if there is one, whenever it has woken up.
@@ -38,10 +44,12 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
         scheduling = scheduling.or(draft.map(|draft| scheduler::start(draft, shared.clone())));
         let cx = &mut Context::from_waker(Waker::noop());
         scheduling.take_if(|scheduler| scheduler.as_mut().poll(cx).is_ready());
+
         let next = {
             let mut state = shared.state();
-            if scheduling.is_none() && !state.binding.is_pending {
-                state.clients.dismiss_if_idle();
+            if scheduling.is_none() && !state.binding.is_pending() {
+                let clients = state.topology.client_count();
+                state.clients.queues.dismiss_if_idle(clients);
             }
             state.agenda.next_time()
         };
@@ -50,18 +58,21 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
             FIRST_STOP.. => Due::ServiceFault((stop - FIRST_STOP) as u32),
             _ => Due::Act(Act::Strike(stop)),
         });
-        let (mut state, now) = (shared.state(), kernel::now());
-        if let Some((_, seed)) = state.faults.branch.take_if(|(at, _)| *at <= now) {
-            state.branch_off(seed);
+
+        let mut state = shared.state();
+        let now = kernel::now();
+        if let Some(branch) = state.faults.branch.take_if(|branch| branch.at <= now) {
+            state.branch_off(branch.seed);
         }
         state.inspect_if_due(now);
         state.check_deadlock();
-        if state.script.awaits_output {
+        if state.waiters.awaits_output {
             state.catch_up();
         }
         if control::has_news() {
             state.notify();
         }
+
         match stop.or_else(|| state.agenda.pop(now)) {
             // A case cannot know when a caller gives up, so the heal and the deadline wait.
             Some(Due::Act(Act::Heal)) if control::is_outlasting_caller() => {
@@ -93,7 +104,7 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
 impl SharedRun {
     /// Performs the deferred actions. The caller must not hold the state's lock.
     pub(in crate::execution) fn perform_deferred(&self) {
-        let deferred = std::mem::take(&mut self.state().faults.deferred);
+        let deferred = self.state().faults.take_deferred();
         for action in deferred {
             match action {
                 MachineAction::Boot(node) => {
@@ -132,18 +143,19 @@ impl State {
         }
     }
 
+    /// Injects a fault, unless it must spare its machine's disk, or wait for the end of a restart.
     fn strike_or_postpone(&mut self, fault: usize) {
-        if fault < self.faults.plan.len() && !self.claim_disk(fault) {
+        let is_planned = fault < self.faults.plan.len();
+        if is_planned && !self.claim_disk(fault) {
             return;
         }
 
-        let sheltered = (fault < self.faults.plan.len()).then(|| self.faults.plan.fault(fault));
-        let until = sheltered.and_then(|fault| match fault.kind {
-            Kind::Crash { node, .. } | Kind::Restart { node } => {
-                self.machines.get(node.index())?.sheltered_until()
+        let until = match is_planned.then(|| &self.faults.plan.fault(fault).kind) {
+            Some(Kind::Crash { node, .. } | Kind::Restart { node }) => {
+                self.topology.get(*node).and_then(Machine::sheltered_until)
             }
             _ => None,
-        });
+        };
         match until {
             Some(at) => self.later(at, Act::Strike(fault)),
             None => act(self, Act::Strike(fault)),
@@ -152,13 +164,13 @@ impl State {
 
     /// Returns whether a fault that begins now hits a call. Without a workload, every fault counts.
     pub(in crate::execution) fn is_busy(&self) -> bool {
-        self.clients.open > 0 || self.options.has_no_workload
+        self.clients.are_busy() || self.input.options.has_no_workload
     }
 
     /// Ends the start of a system. Faults that are overdue are injected at once.
     pub(in crate::execution) fn allow_faults(&mut self) {
-        if std::mem::take(&mut self.is_starting)
-            && let Some(case) = &self.case
+        if self.startup.end()
+            && let Some(case) = self.input.case()
         {
             control::set_conditions(case.network.clone(), case.sync);
             self.plan_all(|fault| !is_wrong_clock(fault));
@@ -167,14 +179,14 @@ impl State {
 
     /// Schedules the heal and the deadline at the case's times, and at no others.
     pub(in crate::execution) fn plan_end(&mut self) {
-        let Some((heal_at, end_at)) = self.case.as_ref().map(|case| (case.heal_at, case.end_at))
+        let Some((heal_at, end_at)) = self.input.case().map(|case| (case.heal_at, case.end_at))
         else {
             return;
         };
         self.agenda.cancel(|due| matches!(due, Due::End | Due::Act(Act::Heal)));
         // A plain test cannot wait for a heal, and may sleep for a year unless it sets a limit.
-        if self.options.is_plain {
-            if let Some(limit) = self.options.finish_timeout {
+        if self.input.options.is_plain {
+            if let Some(limit) = self.input.options.finish_timeout {
                 self.agenda.add(nanos(limit), Due::End);
             }
             return;
@@ -185,7 +197,7 @@ impl State {
 
     /// Cancels all faults that have not been injected.
     pub(in crate::execution) fn cancel_faults(&mut self) {
-        self.faults.has_branched = true;
+        self.faults.note_branch();
         self.set_schedules();
         self.faults.plan.replace(&[], &mut self.faults.origins);
         control::disarm();
@@ -198,30 +210,61 @@ impl State {
         self.wake_anchored();
     }
 
+    /// Begins the inspection of `tribunal exec`, if its time has come. No further fault or call
+    /// then starts.
+    pub(in crate::execution) fn inspect_if_due(&mut self, now: u64) {
+        let is_due = matches!(self.driven.inspection, Some(Inspection::At(at)) if at <= now);
+        if !is_due {
+            return;
+        }
+        self.driven.inspection = Some(Inspection::Begun);
+
+        // Faults in progress still end, so that a crashed machine comes back.
+        self.cancel_faults();
+        self.agenda
+            .cancel(|due| !matches!(due, Due::Act(Act::Lift(_) | Act::Boot { .. } | Act::Heal)));
+        for client in self.topology.clients() {
+            let is_paused = true;
+            control::pause(*client, is_paused);
+        }
+
+        control::heal_network();
+        control::hold_connections(nanos(STANDSTILL));
+        self.notify();
+    }
+
+    /// Ends the run if no thread can ever run again.
+    fn check_deadlock(&mut self) {
+        if control::has_deadlocked() && !self.findings.has_verdict() {
+            let text = "every thread waits, and no timer is set";
+            self.found(Verdict::violated("progress", "deadlock", text));
+        }
+    }
+
     /// Handles the deadline of the run, which counts from the end of the faults and the calls.
     ///
     /// The default limit is set by the harness and not by the test, so exceeding it is a violation
     /// only if the body is stuck. To find out, the machines are paused and the body runs on alone.
     fn reach_end(&mut self) {
-        if self.options.is_plain {
+        if self.input.options.is_plain {
             let what = "the test is still running at its `finish_timeout`";
             return self.found(Verdict::violated("progress", "no end", what));
         }
-        let Some(case) = &self.case else { return };
-        let limit = self.options.finish_timeout;
-        let waiting = if self.clients.open > 0 { nanos(case.clients.give_up) } else { 0 };
+        let Some(case) = self.input.case() else { return };
+        let limit = self.input.options.finish_timeout;
+        let waiting = if self.clients.are_busy() { nanos(case.clients.give_up) } else { 0 };
         let planned = case.calls.iter().map(|call| call.at).fold(case.heal_at, Duration::max);
-        let held = self.clients.queues.queued().filter_map(|call| self.wait_limit(call));
+        let held = self.clients.queues.queued().filter_map(|call| self.input.wait_limit(call));
         let idle_from = held
             .fold(nanos(planned), u64::max)
             .max(self.clients.last_call + waiting)
             .max(self.faults.recovered_at);
         let due = idle_from + nanos(limit.unwrap_or(case.end_at - case.heal_at));
-        if self.overtime.is_none() && due > kernel::now() {
+        if !self.findings.is_in_overtime() && due > kernel::now() {
             self.agenda.add(due, Due::End);
-        } else if self.overtime.is_none() && limit.is_none() {
-            self.overtime = Some(0);
-            self.pause_others(true);
+        } else if !self.findings.is_in_overtime() && limit.is_none() {
+            self.findings.begin_overtime();
+            self.topology.pause_others(true);
             self.agenda.add(kernel::now() + nanos(OVERTIME), Due::End);
         } else {
             self.give_up();
@@ -248,13 +291,13 @@ impl State {
         if self.faults.links.has_cuts() {
             met.add(FaultKind::Cut);
         }
-        for machine in self.machines.iter_mut().filter(|machine| machine.up) {
+        for machine in self.topology.machines_mut().filter(|machine| machine.up) {
             machine.host.busy = true;
             if machine.host.paused.is_some() {
                 met.add(FaultKind::Pause);
             }
         }
-        if let Some(case) = self.case.as_ref().filter(|_| !self.faults.healed) {
+        if let Some(case) = self.input.case().filter(|_| !self.faults.is_healed()) {
             let random = Faults::of(&[FaultKind::Delay, FaultKind::Loss]);
             met = met.and(case.network.fates().only(random));
         }
@@ -263,32 +306,32 @@ impl State {
 
     /// Passes the current partitions and link delays to the kernel.
     pub(in crate::execution) fn set_links(&self) {
-        let machines =
-            || (0..self.machines.len() + self.clients.machines.len()).map(|id| NodeId(id as u16));
+        let machines = || (0..self.topology.body().0).map(NodeId);
         for from in machines() {
             for to in machines().filter(|to| *to != from) {
-                let (sender, receiver) = (self.kernel_id(from), self.kernel_id(to));
+                let sender = self.topology.kernel_id(from);
+                let receiver = self.topology.kernel_id(to);
                 control::connect(sender, receiver, self.is_connected(from, to));
-                if self.case.is_some() {
+                if !self.input.is_first_run() {
                     control::slow_link(sender, receiver, self.faults.links.slowness(from, to));
                 }
             }
         }
     }
 
-    /// Returns whether neither a fault of the case nor the script has cut a link.
+    /// Returns whether neither a fault of the case nor the script has partitioned a link.
     pub(in crate::execution) fn is_connected(&self, from: NodeId, to: NodeId) -> bool {
-        let is_spared = from.max(to).index() >= self.machines.len()
-            && !self.options.client_kind.can_be_partitioned();
+        let is_spared = !self.topology.is_node(from.max(to))
+            && !self.input.options.client_kind.can_be_partitioned();
         is_spared
             || self.faults.links.cut_by(from, to).is_none()
-                && !self.script.cuts.contains(&(from, to))
+                && !self.faults.scripted.is_partitioned(from, to)
     }
 
     /// Passes a node's disk faults to the kernel. After a failed sync, the node gets time to react
     /// and then loses power. The power loss exposes any data that the node wrongly assumed durable.
     fn set_disk(&mut self, node: NodeId) {
-        let machine = &mut self.machines[node.index()];
+        let machine = &mut self.topology[node];
         machine.allow_startup();
         // A sync that is in progress keeps the delay with which it began.
         let delay = std::mem::replace(&mut machine.sync_delay, machine.host.slow);
@@ -304,14 +347,14 @@ impl State {
 
     fn lose_failed_sync(&mut self, index: usize) {
         let Kind::FailedSync { node, .. } = self.faults.plan.fault(index).kind else { return };
-        if !control::has_failed(self.machines[node.index()].id) {
+        if !control::has_failed(self.topology[node].id) {
             return;
         }
         self.faults.plan.effective(index);
-        if !self.faults.healed && self.is_up(node) {
+        if !self.faults.is_healed() && self.is_up(node) {
             let text = || "power loss after the failed sync".to_owned();
             self.note(EventKind::Fault, node, None, &index, text);
-            self.machines[node.index()].power = Some(Loss::Everything);
+            self.topology[node].power = Some(Loss::Everything);
             world::parts::stop(self, node, index);
             world::parts::boot_later(self, node, Duration::ZERO);
         }
@@ -324,7 +367,7 @@ impl Cluster for State {
     }
 
     fn size(&self) -> usize {
-        self.machines.len()
+        self.topology.node_count()
     }
 
     fn plan(&mut self) -> &mut Plan {
@@ -336,11 +379,11 @@ impl Cluster for State {
     }
 
     fn host(&mut self, node: NodeId) -> &mut Host {
-        &mut self.machines[node.index()].host
+        &mut self.topology[node].host
     }
 
     fn is_up(&self, node: NodeId) -> bool {
-        self.machines[node.index()].up
+        self.topology[node].up
     }
 
     fn later(&mut self, at: u64, act: Act) {
@@ -348,34 +391,35 @@ impl Cluster for State {
     }
 
     fn boot(&mut self, node: NodeId) {
-        self.faults.deferred.push(MachineAction::Boot(node));
+        self.faults.defer(MachineAction::Boot(node));
     }
 
     fn kill(&mut self, node: NodeId, origin: OriginId) {
         let cause = self.faults.origins.get(origin);
         self.set_down(node);
-        self.binding.has_lost_power |= self.machines[node.index()].power.is_some();
-        let (grace, machine) = (self.grace(node, cause), &mut self.machines[node.index()]);
+        self.binding.has_lost_power |= self.topology[node].power.is_some();
+
+        let machine = &mut self.topology[node];
         machine.scripted.is_paused = false;
         machine.damage.is_unclean |= machine.power.is_some() || control::was_refused(machine.id);
-        let grace = grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
-        let action = match (machine.id, machine.power.take()) {
-            (id, None) => grace
-                .map_or(MachineAction::Crash(id), |grace| MachineAction::Terminate { node, grace }),
-            (machine, Some(usual)) => MachineAction::LosePower {
-                node,
-                machine,
-                cause,
-                loss: self.loss(node, cause, usual),
-            },
+
+        let id = machine.id;
+        let grace = grace(machine, &self.input, cause).filter(|_| machine.runs_program());
+        let action = match (machine.power.take(), grace) {
+            (Some(usual), _) => {
+                let loss = self.loss(node, cause, usual);
+                MachineAction::LosePower { node, machine: id, cause, loss }
+            }
+            (None, Some(grace)) => MachineAction::Terminate { node, grace },
+            (None, None) => MachineAction::Crash(id),
         };
-        self.faults.deferred.push(action);
+        self.faults.defer(action);
     }
 
     /// Only records that the node loses power. The kernel discards the unsynced data later, when
     /// the process has ended.
     fn strike_disk(&mut self, node: NodeId, _: usize, end: Ending) -> bool {
-        let machine = &mut self.machines[node.index()];
+        let machine = &mut self.topology[node];
         if machine.up && end != Ending::Crash {
             machine.power = Some(Loss::Part);
         }
@@ -388,7 +432,7 @@ impl Cluster for State {
     }
 
     fn resume(&mut self, node: NodeId, _: usize) {
-        let machine = &mut self.machines[node.index()];
+        let machine = &mut self.topology[node];
         control::pause(machine.id, machine.scripted.is_paused);
         machine.allow_startup();
     }
@@ -399,7 +443,7 @@ impl Cluster for State {
             Change::Clock(node) => self.set_clock(node),
             Change::Disk(node) => self.set_disk(node),
             Change::Pause(node) => {
-                control::pause(self.machines[node.index()].id, true);
+                control::pause(self.topology[node].id, true);
                 if self.is_busy() {
                     self.faults.plan.count(Faults::of(&[FaultKind::Pause]));
                 }
@@ -408,7 +452,7 @@ impl Cluster for State {
     }
 
     fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
-        let Fault { id, kind, .. } = self.faults.plan.fault(fault).clone();
+        let Fault { id, mut kind, .. } = self.faults.plan.fault(fault).clone();
         let begins = what == EventKind::Fault;
         if begins && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.is_busy()) {
             self.faults.plan.effective(fault);
@@ -417,19 +461,19 @@ impl Cluster for State {
         let text = match kind {
             // The damage is known only when the machine starts.
             Kind::BitRot { .. } => "crash".to_owned(),
-            _ => world::describe_with(&kind, |node| self.name(node)),
+            _ => world::describe_with(&kind, |node| self.topology.name(node)),
         };
         self.note(what, node, Some(origin), &id, || text);
         if begins {
-            self.faults.injected_at.insert(fault, kernel::now());
-            self.faults.announcements.push(self.trace.events.len() - 1);
+            self.faults.announce(fault, self.trace.events.len() - 1);
+
             // The count of a node that this fault stops begins at its restart.
-            let stopped = Some(kind.clone()).filter(|kind| STOPPING.has(kind.kind()));
-            let stopped =
-                stopped.map(|mut kind| kind.nodes_mut().iter().map(|node| **node).collect());
-            let stopped: Vec<NodeId> = stopped.unwrap_or_default();
+            let mut stopped = Vec::new();
+            if STOPPING.has(kind.kind()) {
+                stopped.extend(kind.nodes_mut().into_iter().map(|node| *node));
+            }
             self.note_injection(kind.kind(), &stopped, false);
-            for node in (0..self.size() as u16).map(NodeId).filter(|node| !stopped.contains(node)) {
+            for node in self.topology.nodes().filter(|node| !stopped.contains(node)) {
                 self.arm(Some(origin), Some(node));
             }
             self.reach(origin, false);
@@ -439,9 +483,9 @@ impl Cluster for State {
     fn tell_harm(&mut self, _: NodeId, _: OriginId, _: &str) {}
 
     fn end_faults(&mut self) -> OriginId {
-        self.faults.healed = true;
-        self.script.outlasts_heal |= self.has_faults();
-        for node in (0..self.size() as u16).map(NodeId) {
+        self.faults.note_heal();
+        self.faults.scripted.outlasts_heal |= self.has_faults();
+        for node in self.topology.nodes() {
             let is_scripted = false;
             self.end_stalls(node, is_scripted);
         }
@@ -449,7 +493,7 @@ impl Cluster for State {
         self.catch_up();
         control::disarm();
         control::heal_network();
-        self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
+        self.topology.machines().for_each(|machine| control::repair_disk(machine.id));
         let text = || "all faults end".to_owned();
         self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
         self.notify();
@@ -458,7 +502,7 @@ impl Cluster for State {
     }
 
     fn is_healed(&self) -> bool {
-        self.faults.healed
+        self.faults.is_healed()
     }
 }
 

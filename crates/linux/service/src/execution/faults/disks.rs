@@ -3,7 +3,7 @@
 
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
-use crate::execution::state::trace::{LostEvent, RunEvent};
+use crate::execution::state::trace::LostEvent;
 use crate::scenario::anchors;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;
@@ -16,8 +16,8 @@ use world::{Address, EventKind, Kind, Origin, Place};
 impl State {
     /// Sets up the disks.
     pub(in crate::execution) fn set_disks(&self) {
-        let nodes = self.case.iter().flat_map(|case| &case.nodes);
-        for (machine, Config { choices, .. }) in self.machines.iter().zip(nodes) {
+        let nodes = self.input.configs();
+        for (machine, Config { choices, .. }) in self.topology.machines().zip(nodes) {
             control::set_profile(machine.id, Profile::of_case(choices.disk, choices.posix));
             control::evict_failed_pages(machine.id, choices.evict);
         }
@@ -26,7 +26,7 @@ impl State {
     /// Arms the faults whose count of system calls starts at `origin`. If `only` is given, arms
     /// just the faults of that node.
     pub(in crate::execution) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
-        let Some(case) = self.case.as_ref().filter(|_| !self.faults.are_over()) else { return };
+        let Some(case) = self.input.case().filter(|_| !self.faults.are_over()) else { return };
         let is_due = |start: Option<Origin>, node: NodeId| {
             start.filter(|start| !matches!(start, Origin::Boot(_))) == origin
                 && only.is_none_or(|only| only == node)
@@ -35,8 +35,9 @@ impl State {
             match fault.place {
                 _ if anchors::find(case, Origin::Fault(fault.id)).is_some() => {}
                 Place::Effect { edge, node, ref effect, origin, nth } if is_due(origin, node) => {
-                    let Some(machine) = self.machines.get(node.index()) else { continue };
-                    let (calls, action) = (Syscall::matching(effect), Action::Stop(edge, index));
+                    let Some(machine) = self.topology.get(node) else { continue };
+                    let calls = Syscall::matching(effect);
+                    let action = Action::Stop(edge, index);
                     control::arm(machine.id, Trigger { calls, nth, action });
                 }
                 Place::Message(Address { from, to, origin, nth }) if is_due(Some(origin), from) => {
@@ -45,16 +46,17 @@ impl State {
                         Kind::Loss => PacketFault::Loss,
                         _ => continue,
                     };
-                    let link = (self.kernel_id(from), self.kernel_id(to));
+                    let link = (self.topology.kernel_id(from), self.topology.kernel_id(to));
                     control::arm_packet(PacketTrigger { link, nth, fault, number: index });
                 }
                 _ => {}
             }
         }
-        for (machine, node) in self.machines.iter().zip(&case.nodes) {
+        for (machine, node) in self.topology.machines().zip(&case.nodes) {
             for &PlacedError { since_call, syscall, nth, error } in &node.choices.io_errors {
                 if since_call.map(Origin::Call) == origin {
-                    let (calls, action) = (vec![syscall], Action::Fail(error));
+                    let calls = vec![syscall];
+                    let action = Action::Fail(error);
                     control::arm(machine.id, Trigger { calls, nth, action });
                 }
             }
@@ -64,9 +66,9 @@ impl State {
     /// Returns which writes a node's power loss discards: those that the case selects, or else
     /// `usual`.
     pub(in crate::execution) fn loss(&self, node: NodeId, cause: Origin, usual: Loss) -> Loss {
-        let Some(case) = &self.case else { return usual };
+        let Some(case) = self.input.case() else { return usual };
         let is_generated = case.faults.iter().any(|fault| Origin::Fault(fault.id) == cause);
-        if is_generated && self.is_protected(node) {
+        if is_generated && self.topology.is_protected(node) {
             return Loss::ByFile(Vec::new());
         }
 
@@ -131,38 +133,6 @@ impl State {
                 }
             }
             self.trace.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
-        }
-    }
-
-    /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
-    pub(in crate::execution) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
-        let lost = self.trace.lost.iter().filter(|lost| lost.node == node && lost.at <= before);
-        lost.map(|lost| &lost.write)
-            .any(|write| write.path == path || write.what.rsplit(' ').next() == Some(path))
-    }
-
-    /// Fills in the details of the trace events for lost writes. Call this after the run.
-    pub(in crate::execution) fn describe_losses(
-        &self,
-        events: &mut [RunEvent],
-        with_sources: bool,
-    ) {
-        let Some(case) = &self.case else { return };
-        for LostEvent { index, write, evidence, .. } in &self.trace.lost {
-            for evidence in evidence {
-                events[*evidence].what = EventKind::Fault;
-            }
-            let event = &mut events[*index];
-            // A failure's printed story shows every `Fault` event. To keep it short, use `Fault`
-            // only if the case lists its lost writes explicitly.
-            if case.nodes[event.node.index()].choices.lost.is_some() {
-                event.what = EventKind::Fault;
-            }
-            let Some(change) = write.change else { continue };
-            event.text += if write.is_syncing { " · sync unfinished" } else { " · not synced" };
-            if with_sources && let Some(line) = kernel::call_site(change, 1).last() {
-                event.text += &format!(" · {line}");
-            }
         }
     }
 }

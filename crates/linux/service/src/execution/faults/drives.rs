@@ -14,7 +14,7 @@ impl SharedRun {
     /// Restarts a machine with damage to a file whose path contains `filter`, for a script.
     pub(crate) fn rot_file(&self, node: NodeId, filter: &str) {
         {
-            let damage = &mut self.state().machines[node.index()].damage;
+            let damage = &mut self.state().topology[node].damage;
             damage.needs_rot = Some(filter.to_owned());
             damage.is_destroyed = true;
         }
@@ -27,12 +27,12 @@ impl State {
     /// the fault destroys data, this takes its share of the allowance.
     pub(super) fn claim_disk(&mut self, index: usize) -> bool {
         match self.faults.plan.fault(index).kind {
-            Kind::BitRot { node, .. } if !self.is_protected(node) => {
-                self.machines[node.index()].damage.is_destroyed |= !self.faults.healed;
+            Kind::BitRot { node, .. } if !self.topology.is_protected(node) => {
+                self.topology[node].damage.is_destroyed |= !self.faults.is_healed();
                 true
             }
             Kind::BitRot { node, .. } | Kind::FailedSync { node, .. } | Kind::FullDisk { node } => {
-                !self.is_protected(node)
+                !self.topology.is_protected(node)
             }
             _ => true,
         }
@@ -40,8 +40,8 @@ impl State {
 
     /// Damages a file of a machine that is about to start, if a fault or the script has said so.
     pub(in crate::execution) fn apply_rot(&mut self, node: NodeId) {
-        let seed = self.case.as_ref().map_or(0, |case| case.seed.0);
-        let machine = &mut self.machines[node.index()];
+        let seed = self.input.seed();
+        let machine = &mut self.topology[node];
         let id = machine.id;
         let incarnation = machine.incarnation;
         let scripted = machine.damage.needs_rot.take();
@@ -61,19 +61,19 @@ impl State {
             Some(text) => _ = self.note_scripted(EventKind::Fault, node, text),
             None => self.found(Verdict::Unknown(format!(
                 "{} has written no file with {filter:?} in its path, so none can be damaged",
-                self.name(node)
+                self.topology.name(node)
             ))),
         }
     }
 
     /// Stalls a machine's syncs, for the fault with this id.
     pub(super) fn stall_syncs(&mut self, node: NodeId, id: u32, lasts: Duration) {
-        let machine = &mut self.machines[node.index()];
+        let machine = &mut self.topology[node];
         machine.stalls.insert(id, kernel::now());
         control::stall_syncs(machine.id);
 
         // A call may fail during the stall, before its end shows that a sync has waited.
-        self.service.injected = self.service.injected.with(ServiceKind::StalledSync);
+        self.faults.note_injected(ServiceKind::StalledSync);
         if lasts < Duration::MAX {
             self.agenda.add(kernel::now().saturating_add(nanos(lasts)), Due::ResumeSyncs(id));
         }
@@ -81,12 +81,13 @@ impl State {
 
     /// Ends the stall with an id, unless it has ended.
     pub(super) fn resume_syncs(&mut self, id: u32) {
-        let stalled = self.machines.iter().position(|machine| machine.stalls.contains_key(&id));
-        let Some(index) = stalled else { return };
+        let stalled =
+            self.topology.nodes().find(|node| self.topology[*node].stalls.contains_key(&id));
+        let Some(node) = stalled else { return };
         let text = || "stalled sync".to_owned();
-        self.note(EventKind::Lifted, NodeId(index as u16), Some(Origin::Fault(id)), &id, text);
+        self.note(EventKind::Lifted, node, Some(Origin::Fault(id)), &id, text);
 
-        let machine = &mut self.machines[index];
+        let machine = &mut self.topology[node];
         let since = machine.stalls.remove(&id).unwrap_or_default();
         machine.allow_startup();
         if machine.stalls.is_empty() && control::resume_syncs(machine.id) {
@@ -96,8 +97,8 @@ impl State {
 
     /// Returns the ids of a machine's stalls that the script has begun, or else the case.
     pub(in crate::execution) fn stalls(&self, node: NodeId, is_scripted: bool) -> Vec<u32> {
-        let ids = self.machines[node.index()].stalls.keys().copied();
-        ids.filter(|id| self.service.started[id].is_scripted == is_scripted).collect()
+        let ids = self.topology[node].stalls.keys().copied();
+        ids.filter(|id| self.faults.service.started()[id].is_scripted == is_scripted).collect()
     }
 
     /// Ends those stalls.

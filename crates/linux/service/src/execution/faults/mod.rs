@@ -6,6 +6,7 @@
 //! - `service_faults`: injects the faults that only services have
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `drives`: stalled syncs, and damaged files
+//! - `exposure`: what the faults so far can have done to the results
 //! - `operator`: runs `leave` and `join` for the replacement of a member
 //! - `replacements`: what that does to the member's machine
 //! - `preemptions`: of the nodes' and clients' threads

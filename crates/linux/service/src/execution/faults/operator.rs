@@ -13,6 +13,7 @@
 use crate::evidence::Fact;
 use crate::execution::findings::panics::block_on;
 use crate::execution::state::membership::Stage;
+use crate::execution::state::topology::Topology;
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::roles::ADMIN_TIMEOUT;
 use crate::workload::{Change, ChangeKind, Failure, MemberChange};
@@ -56,11 +57,11 @@ pub trait Operator {
 impl SharedRun {
     /// Waits for the case's replacement, and carries it out.
     pub(in crate::execution) async fn operate(&self, operator: &impl Operator) {
-        self.until(|state| state.membership.is_changing()).await;
-        let member = self.state().replacement().node;
+        self.until(|state| state.topology.membership.is_changing()).await;
+        let member = self.state().topology.membership.ordered().node;
 
         self.await_damaged(operator, member).await;
-        let outcome = if self.state().can_spare(member) {
+        let outcome = if can_spare(&self.state().topology, member) {
             Some(self.replace(operator, member).await.unwrap_or_else(Fact::Unreplaced))
         } else {
             None
@@ -74,8 +75,9 @@ impl SharedRun {
             return Ok(Fact::Removed);
         }
 
-        let is_due = |state: &State| state.membership.stage(member) == Some(Stage::Joining);
-        self.until(|state| is_due(state) || state.faults.healed).await;
+        let is_due =
+            |state: &State| state.topology.membership.stage(member) == Some(Stage::Joining);
+        self.until(|state| is_due(state) || state.faults.is_healed()).await;
         self.repeat(operator, ChangeKind::Join, member).await?;
 
         self.state().start_member();
@@ -90,7 +92,7 @@ impl SharedRun {
         operator: &impl Operator,
         member: NodeId,
     ) -> Result<(), String> {
-        let fault = self.state().script.take_id();
+        let fault = self.state().clients.take_id();
         self.state().order_replacement(member, fault);
 
         self.leave(operator, member).await?;
@@ -106,7 +108,7 @@ impl SharedRun {
 
         self.state().stop_member();
         self.perform_deferred();
-        self.poll(|| self.state().machines[member.index()].stopping.is_none()).await;
+        self.poll(|| self.state().topology[member].stopping.is_none()).await;
         Ok(())
     }
 
@@ -114,13 +116,13 @@ impl SharedRun {
     async fn await_damaged(&self, operator: &impl Operator, member: NodeId) {
         let mut checked = Vec::new();
         loop {
-            let damaged = self.state().damaged_peers(member);
+            let damaged = damaged_peers(&self.state().topology, member);
             if damaged == checked && damaged.iter().all(|(_, process)| process.is_some()) {
                 return;
             }
 
             for &(node, _) in &damaged {
-                let is_settled = |state: &State| state.machines[node.index()].is_started();
+                let is_settled = |state: &State| state.topology[node].is_started();
                 self.until(is_settled).await;
                 operator.await_ready(node).await;
             }
@@ -140,7 +142,7 @@ impl SharedRun {
         let mut last = None;
 
         loop {
-            let servers = self.state().servers_for(member);
+            let servers = servers_for(&self.state().topology, member);
             for server in servers {
                 let attempt = operator.attempt(Step { kind, member, server });
                 let too_slow = || Err(format!("gets no answer within {ADMIN_TIMEOUT:?}"));
@@ -148,8 +150,8 @@ impl SharedRun {
 
                 let mut state = self.state();
                 let outcome = result.as_ref().map_or_else(|why| one_line(why), |()| "ok".into());
-                let member_name = state.name(member);
-                let server_name = state.name(server);
+                let member_name = state.topology.name(member);
+                let server_name = state.topology.name(server);
                 let text =
                     format!("`{}` of {member_name} at {server_name}: {outcome}", kind.name());
                 state.note_replacement(EventKind::Mark, text.clone());
@@ -163,7 +165,7 @@ impl SharedRun {
                 }
             }
 
-            let is_calm = self.state().faults.healed || self.state().case.is_none();
+            let is_calm = self.state().faults.is_healed() || self.state().input.is_first_run();
             let now = kernel::now();
             if is_calm && now >= *deadline.get_or_insert(now + nanos(PATIENCE)) {
                 let no_server = || format!("`{}` has no server to ask", kind.name());
@@ -181,9 +183,9 @@ impl SharedRun {
         }
 
         let mut state = self.state();
-        let is_first = state.membership.changes.is_empty();
-        let group = state.names[node.index()].0.clone();
-        state.membership.changes.insert((group, kind), change);
+        let is_first = state.topology.membership.changes.is_empty();
+        let group = state.topology.group_name(node).to_owned();
+        state.topology.membership.changes.insert((group, kind), change);
         drop(state);
 
         if is_first {
@@ -195,47 +197,43 @@ impl SharedRun {
     }
 
     pub(in crate::execution) fn allow_leaving(&self, node: NodeId) {
-        let State { groups, names, .. } = &mut *self.state();
-        let group = groups.iter_mut().find(|group| group.name == names[node.index()].0);
-        group.into_iter().for_each(|group| group.may_leave = true);
+        self.state().topology.update_group(node, |group| group.may_leave = true);
     }
 
     pub(crate) fn has_joined(&self, node: NodeId) -> bool {
-        self.state().membership.stage(node) == Some(Stage::Joined)
+        self.state().topology.membership.stage(node) == Some(Stage::Joined)
     }
 }
 
-impl State {
-    /// Returns the other members that `may_lose` could still excuse, each with its incarnation if
-    /// it is running.
-    fn damaged_peers(&self, member: NodeId) -> Vec<(NodeId, Option<u32>)> {
-        let mut peers = self.members(member);
-        peers.retain(|peer| *peer != member && self.is_damaged(*peer) && !self.is_gone(*peer));
-        peers.retain(|peer| self.allowance(*peer) > 0);
+/// Returns the other members that `may_lose` could still excuse, each with its incarnation if
+/// it is running.
+fn damaged_peers(topology: &Topology, member: NodeId) -> Vec<(NodeId, Option<u32>)> {
+    let mut peers = topology.members(member);
+    peers.retain(|peer| *peer != member && !topology.is_gone(*peer));
+    peers.retain(|peer| topology[*peer].is_damaged() && topology.allowance(*peer) > 0);
 
-        let process = |peer: NodeId| {
-            let machine = &self.machines[peer.index()];
-            (peer, machine.up.then_some(machine.incarnation))
-        };
-        peers.into_iter().map(process).collect()
-    }
+    let process = |peer: NodeId| {
+        let machine = &topology[peer];
+        (peer, machine.up.then_some(machine.incarnation))
+    };
+    peers.into_iter().map(process).collect()
+}
 
-    /// Returns whether a member can leave without exceeding `may_lose`.
-    fn can_spare(&self, member: NodeId) -> bool {
-        !self.is_protected(member) && !self.is_gone(member)
-    }
+/// Returns whether a member can leave without exceeding `may_lose`.
+fn can_spare(topology: &Topology, member: NodeId) -> bool {
+    !topology.is_protected(member) && !topology.is_gone(member)
+}
 
-    /// Returns the members that might carry out a change. The one that leaves comes last, because
-    /// it may exit before it answers, but it may also be the only one that is allowed to.
-    fn servers_for(&self, member: NodeId) -> Vec<NodeId> {
-        let mut servers = self.members(member);
-        servers.retain(|server| {
-            let machine = &self.machines[server.index()];
-            machine.up && machine.host.paused.is_none()
-        });
-        servers.sort_by_key(|server| *server == member);
-        servers
-    }
+/// Returns the members that might carry out a change. The one that leaves comes last, because
+/// it may exit before it answers, but it may also be the only one that is allowed to.
+fn servers_for(topology: &Topology, member: NodeId) -> Vec<NodeId> {
+    let mut servers = topology.members(member);
+    servers.retain(|server| {
+        let machine = &topology[*server];
+        machine.up && machine.host.paused.is_none()
+    });
+    servers.sort_by_key(|server| *server == member);
+    servers
 }
 
 /// The operator of a Rust test.
@@ -243,8 +241,9 @@ struct Closures(SharedRun);
 
 impl Closures {
     fn change(&self, member: NodeId, kind: ChangeKind) -> Option<Change> {
-        let state = self.0.state();
-        state.membership.changes.get(&(state.names[member.index()].0.clone(), kind)).cloned()
+        let topology = &self.0.state().topology;
+        let group = topology.group_name(member).to_owned();
+        topology.membership.changes.get(&(group, kind)).cloned()
     }
 }
 
@@ -255,7 +254,8 @@ impl Operator for Closures {
 
     async fn attempt(&self, Step { kind, member, server }: Step) -> Result<(), String> {
         let change = self.change(member, kind).expect("the test has this closure");
-        let index = self.0.state().members(member).partition_point(|other| *other < member);
+        let index =
+            self.0.state().topology.members(member).partition_point(|other| *other < member);
         let member = self.0.address(member);
         let server = self.0.address(server);
 
@@ -265,7 +265,7 @@ impl Operator for Closures {
 
     /// A Rust test has no sign of readiness, so this allows for its `startup_time`.
     async fn await_ready(&self, node: NodeId) {
-        let ready_at = self.0.state().machines[node.index()].ready_at;
+        let ready_at = self.0.state().topology[node].ready_at;
         sleep(Duration::from_nanos(ready_at.saturating_sub(kernel::now()))).await;
     }
 }

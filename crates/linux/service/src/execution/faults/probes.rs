@@ -4,7 +4,6 @@ use crate::evidence::Fact;
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::config::Firing;
 use crate::scenario::event::EventData;
-use node::NodeId;
 use world::EventKind;
 
 /// How long a thread waits at a mark for the script to act, in nanoseconds.
@@ -36,29 +35,31 @@ fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
 impl State {
     /// Returns whether the script has been waiting for this mark.
     fn mark(&mut self, machine: kernel::Id, label: &str) -> bool {
-        *self.marks.entry(label.to_owned()).or_default() += 1;
+        self.findings.count_mark(label.to_owned());
         // A body without a script is neither a node nor a client, so its marks are not traced.
-        let Some(node) = self.column(machine) else { return false };
+        let Some(node) = self.topology.column(machine) else { return false };
         self.note(EventKind::Mark, node, self.clients.cause(), &label, || label.to_owned());
-        self.reach_mark(node, label)
+        self.waiters.reach_mark(node, label)
     }
 
     fn check_claim(&mut self, machine: kernel::Id, claim: &probe::Claim<'_>) {
         // A body without a script has no column of its own, so it gets the next one.
-        let node = self.column(machine).unwrap_or(self.client(self.clients.count()));
+        let node = self.topology.column(machine).unwrap_or(self.topology.body());
         let source = format!("{}:{}", claim.location.file(), claim.location.line());
-        if let Some(violation) = self.claim(node, claim.name, claim.shape, source) {
+        if let Some(violation) =
+            self.findings.claim(&self.topology, node, claim.name, claim.shape, source)
+        {
             self.found(violation);
         }
     }
 
     fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {
-        let node = self.column(machine).filter(|_| !self.faults.are_over());
-        let Some((case, node)) = self.case.as_ref().zip(node) else { return false };
+        let node = self.topology.column(machine).filter(|_| !self.faults.are_over());
+        let Some((case, node)) = self.input.case().zip(node) else { return false };
         let Some(choices) = case.nodes.get(node.index()).map(|config| &config.choices) else {
             return false;
         };
-        let calls = self.machines[node.index()].sites.entry(site.to_owned()).or_default();
+        let calls = self.topology[node].sites.entry(site.to_owned()).or_default();
         *calls += 1;
         let nth = *calls;
         if !choices.fires(case.seed.0, site, nth) {
@@ -67,17 +68,11 @@ impl State {
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case explicitly lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };
-        self.collector.add(Fact::Buggify(site.to_owned()));
+        self.findings.add(Fact::Buggify(site.to_owned()));
         self.note(what, node, self.clients.cause(), &(site, nth), || {
             format!("buggify {site} #{nth}")
         });
         self.trace.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
         true
-    }
-
-    /// Returns the id of a node, a client or the script in the trace.
-    pub(in crate::execution) fn column(&self, machine: kernel::Id) -> Option<NodeId> {
-        let script = self.script.workload.as_ref().map(|_| kernel::Id::TEST);
-        self.kernel_ids().chain(script).position(|id| id == machine).map(|at| NodeId(at as u16))
     }
 }

@@ -4,12 +4,11 @@ use crate::evidence::error_replies::HttpLink;
 use crate::evidence::judge::{Actor, Event, Role, judge};
 use crate::evidence::{Evidence, Fact};
 use crate::execution::state::State;
-use crate::execution::state::collector::Collector;
 use kernel::control;
 use node::NodeId;
 use wire::http::Transport;
-use world::parts::{AnyKind, STOPPING};
-use world::{EventKind, FaultKind, Faults};
+use world::parts::AnyKind;
+use world::{FaultKind, Faults};
 
 impl State {
     /// Records the injection of a fault, and the nodes that it stops.
@@ -29,20 +28,21 @@ impl State {
         stops: &[NodeId],
         is_scripted: bool,
     ) {
-        self.service.injected = self.service.injected.with(kind);
-        let groups = stops.iter().filter_map(|node| self.names.get(node.index()));
-        let groups = groups.map(|name| name.0.clone()).collect();
-        self.collector.report(at, Event::Fault { kind, groups, is_scripted });
+        self.faults.note_injected(kind);
+        let nodes = stops.iter().filter(|node| self.topology.is_node(**node));
+        let groups = nodes.map(|node| self.topology.group_name(*node).to_owned()).collect();
+        self.findings.collector.report(at, Event::Fault { kind, groups, is_scripted });
     }
 
     /// Returns the program that was running on a machine at a time.
     pub(in crate::execution) fn actor(&self, node: NodeId, at: u64) -> Actor {
-        match node.0.checked_sub(self.machines.len() as u16) {
+        match node.0.checked_sub(self.topology.node_count() as u16) {
             None => Actor::Machine(node),
-            Some(client) if client < self.clients.count() => Actor::Command(Role::Client(client)),
+            Some(client) if client < self.topology.client_count() => {
+                Actor::Command(Role::Client(client))
+            }
             Some(_) => {
-                let own = self.collector.own_commands.iter().rfind(|(start, _)| *start <= at);
-                Actor::Command(own.map_or(Role::Setup, |(_, command)| *command))
+                Actor::Command(self.findings.collector.command_at(at).unwrap_or(Role::Setup))
             }
         }
     }
@@ -50,36 +50,37 @@ impl State {
     /// Reports what the kernel has seen a command do since this was last called for it.
     pub(in crate::execution) fn observe(&mut self, by: Role) {
         self.catch_up();
-        let client = by.client().unwrap_or(self.clients.count());
-        let (machine, now) = (self.kernel_id(self.client(client)), kernel::now());
+        let client = by.client().unwrap_or(self.topology.client_count());
+        let machine = self.topology.kernel_id(self.topology.client(client));
+        let now = kernel::now();
         if control::take_has_sent(machine) {
-            self.collector.report(now, Event::Request(by));
+            self.findings.collector.report(now, Event::Request(by));
         }
         for change in control::take_sightings(machine) {
-            let Some(node) = self.column(change.writer) else { continue };
-            let (writer, written) = (self.actor(node, change.at), change.at);
-            self.collector.report(now, Event::FileSeen { by, writer, written });
+            let Some(node) = self.topology.column(change.writer) else { continue };
+            let writer = self.actor(node, change.at);
+            let written = change.at;
+            self.findings.collector.report(now, Event::FileSeen { by, writer, written });
         }
     }
 
     /// Reports the latest transfer, if a command sends or reads what a node has sent.
     pub(in crate::execution) fn note_reply(&mut self) {
         let [earlier @ .., read] = &self.trace.transfers[..] else { return };
-        if !self.options.client_kind.is_program() {
+        if !self.input.options.client_kind.is_program() {
             return;
         }
         let Actor::Command(to) = self.actor(read.address.from, read.at) else { return };
         if read.is_send {
-            return self.collector.report(read.at, Event::Sent(to));
+            return self.findings.collector.report(read.at, Event::Sent(to));
         }
         let send = earlier.iter().rfind(|transfer| {
             transfer.is_send
                 && transfer.message.stream == read.message.stream
                 && transfer.message.bytes.start < read.message.bytes.end
         });
-        if let Some(send) = send.filter(|send| send.address.from.index() < self.machines.len()) {
-            self.collector.repliers.insert(to, (read.at, send.address.from));
-            self.collector.report(read.at, Event::Reply { to, sent: send.at });
+        if let Some(send) = send.filter(|send| self.topology.is_node(send.address.from)) {
+            self.findings.collector.note_reply(to, send.address.from, send.at, read.at);
         }
     }
 
@@ -89,32 +90,35 @@ impl State {
         Some(format!(
             "{} refused another machine on port {port}, where it listens only on an address such \
              as 127.0.0.1: a server must listen on 0.0.0.0",
-            self.name(self.column(machine)?)
+            self.topology.name(self.topology.column(machine)?)
         ))
     }
 
     /// Records the errors that calls which are not simulated have returned.
     pub(in crate::execution) fn add_assumptions(&mut self) {
-        self.collector.facts.extend(assumptions());
+        assumptions().for_each(|fact| self.findings.add(fact));
     }
 
     /// Records the calls that have failed with `ENOSYS`, as on an older kernel.
     pub(in crate::execution) fn add_fallbacks(&mut self) {
-        let calls = control::fallbacks().into_iter();
-        self.collector.facts.extend(calls.map(|call| Fact::Fallback(call.to_owned())));
+        for call in control::fallbacks() {
+            self.findings.add(Fact::Fallback(call.to_owned()));
+        }
     }
 
     /// Returns the evidence of a run that has ended.
     pub(in crate::execution) fn take_evidence(&mut self) -> Evidence {
         let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
-        let effects = effects.and(self.service.effects());
+        let effects = effects.and(self.faults.service.effects());
         self.add_drawn_kinds();
-        let mut evidence = judge(&self.take_reported(effects));
-        let heal = self.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
-        evidence.faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
+
+        let is_alone = self.topology.tester().is_some() && self.topology.node_count() == 1;
+        let mut evidence = judge(&self.findings.collector.take_events(effects, is_alone));
+        evidence.faults_end = self.trace.healed_at().filter(|_| !effects.is_empty()).unwrap_or(0);
         self.add_fallbacks();
+
         let facts = &mut evidence.facts;
-        facts.extend(self.collector.facts.iter().cloned());
+        facts.extend(self.findings.facts().iter().cloned());
         facts.extend(self.failover_facts());
         facts.extend(control::http_links().into_iter().filter_map(|link| self.http_fact(link)));
         facts.extend(self.unreachable_listener().map(Fact::Unreachable));
@@ -130,39 +134,11 @@ impl State {
             return None;
         }
 
-        let group = |node: NodeId| self.names.get(node.index()).map(|name| name.0.to_string());
-        let caller = group(self.column(link.caller)?);
-        let server = group(self.column(link.server)?);
+        let group = |id| self.topology.is_node(id).then(|| self.topology.group_name(id).to_owned());
+        let caller = group(self.topology.column(link.caller)?);
+        let server = group(self.topology.column(link.server)?);
         let obstacle = (link.transport != Transport::Http1).then(|| link.transport.name().into());
         Some(Fact::Http(HttpLink { caller, server, obstacle }))
-    }
-
-    /// Takes the events in order, with only the faults that need evidence. `effects` are the kinds
-    /// of generated faults that have had an effect.
-    fn take_reported(&mut self, effects: Faults) -> Vec<(u64, Event)> {
-        let Collector { client_kind, events, operations, .. } = &mut self.collector;
-        let (mut events, mut untimed) = (std::mem::take(events), effects);
-        let last_call = operations.last().map_or(0, |(start, _)| *start);
-        events.retain(|(at, event)| match *event {
-            Event::Fault { kind, is_scripted: false, .. } => {
-                untimed = untimed.without(Faults::NONE.with(kind));
-                effects.includes(kind)
-            }
-            // A Rust body can check its own fault in other ways, such as by a call that must fail.
-            Event::Fault { kind, .. } => {
-                client_kind.is_system() || STOPPING.includes(kind) && *at <= last_call
-            }
-            _ => true,
-        });
-        // Without other machines, a fault hits the test itself, whose own result judges it.
-        if self.solo.tester.is_some() && self.machines.len() == 1 {
-            untimed = Faults::NONE;
-        }
-        // Random delays and losses have no time of their own.
-        let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
-        events.splice(0..0, untimed.all().map(fault));
-        events.sort_by_key(|(at, _)| *at);
-        events
     }
 }
 

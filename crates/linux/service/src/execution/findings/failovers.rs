@@ -17,21 +17,20 @@ impl State {
         self.clients.queues.finish(id, is_answered);
 
         // Other programs choose their own servers.
-        let knows_servers = self.options.servers.is_some() || !self.options.client_kind.is_system();
-        if knows_servers && self.machines.len() > 1 {
+        let knows_servers = self.input.options.servers.is_some() || !self.input.is_system();
+        if knows_servers && self.topology.node_count() > 1 {
             self.watch_failover(id, is_answered);
         }
     }
 
     fn watch_failover(&mut self, id: u32, is_answered: bool) -> Option<()> {
-        let nodes = (0..self.machines.len() as u16).map(NodeId);
-        let out = Vec::from_iter(nodes.filter(|node| self.is_out(*node)));
+        let out = Vec::from_iter(self.topology.nodes().filter(|node| self.is_out(*node)));
 
         // A drawn case numbers its calls in order, which saves a search.
-        let calls = &self.case.as_ref()?.calls;
+        let calls = &self.input.case()?.calls;
         let mut candidates = calls.get(id as usize).into_iter().chain(calls);
         let call = candidates.find(|call| call.id == id)?;
-        let kind = match self.options.servers {
+        let kind = match self.input.options.servers {
             // An `admin` command may fail or succeed whoever leads.
             Some(_) => CallRole::of(&call.op, &[])?.name().to_owned(),
             // The kind matters only during an outage.
@@ -42,9 +41,9 @@ impl State {
             }
         };
         let server = call.to;
-        let client = self.client(call.client);
+        let client = self.topology.client(call.client);
         let is_reachable = self.is_connected(client, server) && self.is_connected(server, client);
-        let began = *self.clients.queues.taken.get(&id).filter(|_| is_reachable)?;
+        let began = *self.clients.queues.taken().get(&id).filter(|_| is_reachable)?;
 
         self.note_changes();
         let call = EndedCall { kind, server, began, ended: kernel::now(), is_answered };
@@ -52,7 +51,7 @@ impl State {
         let has_talked = |node, since| {
             let mut recent = transfers.iter().rev().take_while(|transfer| transfer.at >= since);
             recent.any(|Transfer { is_send, address, .. }| {
-                *is_send && address.from == node && address.to.index() < self.machines.len()
+                *is_send && address.from == node && self.topology.is_node(address.to)
             })
         };
         self.clients.failovers.note_call(call, out, has_talked);
@@ -81,27 +80,20 @@ impl State {
         }
     }
 
-    fn is_stopped(&self, node: NodeId) -> bool {
-        let machine = &self.machines[node.index()];
-        !machine.up
-            || machine.host.paused.is_some()
-            || machine.scripted.is_paused
-            || !machine.stalls.is_empty()
-    }
-
     /// Returns whether a machine of a replicated group cannot take part in it.
     fn is_out(&self, node: NodeId) -> bool {
-        let mut members = self.members(node);
+        let mut members = self.topology.members(node);
         if members.len() < 2 {
             return false;
         }
 
         // A standby loses nothing by being cut off from a primary that has stopped.
-        members.retain(|member| !self.is_stopped(*member));
+        members.retain(|member| !self.topology[*member].is_halted());
         let is_linked = |other: &&NodeId| {
             **other == node || self.is_connected(node, **other) && self.is_connected(**other, node)
         };
-        self.is_stopped(node) || 2 * members.iter().filter(is_linked).count() <= members.len()
+        self.topology[node].is_halted()
+            || 2 * members.iter().filter(is_linked).count() <= members.len()
     }
 
     /// Returns the facts about failovers, once the run has ended.
@@ -113,13 +105,13 @@ impl State {
 
         let mut replicating = BTreeSet::new();
         for (from, to) in links {
-            let sender = self.names.get(from.index());
-            if from != to && sender == self.names.get(to.index()) {
-                replicating.extend(sender.map(|name| &name.0));
+            let are_nodes = from != to && self.topology.is_node(from) && self.topology.is_node(to);
+            if are_nodes && self.topology.group_name(from) == self.topology.group_name(to) {
+                replicating.insert(self.topology.group_name(from).to_owned());
             }
         }
 
         let longest = self.clients.failovers.longest.map(|time| Fact::Failover(time / 1_000_000));
-        replicating.into_iter().cloned().map(Fact::Replicates).chain(longest).collect()
+        replicating.into_iter().map(Fact::Replicates).chain(longest).collect()
     }
 }

@@ -4,8 +4,9 @@
 //! whether each invariant was compared, and a report can tell that from one that was merely called.
 
 use crate::evidence::Fact;
-use crate::execution::state::State;
-use crate::execution::state::invariants::{Claimed, Conflict};
+use crate::execution::state::findings::Findings;
+use crate::execution::state::invariants::{Claimed, Comparison, Conflict};
+use crate::execution::state::topology::Topology;
 use checkers::Verdict;
 use explorer::output::one_line;
 use explorer::story::time;
@@ -15,17 +16,18 @@ use probe::Shape;
 /// The most characters of a key or a value that a report shows.
 const MAX_SHOWN: usize = 200;
 
-impl State {
+impl Findings {
     /// Records a machine's claim. Returns a violation if it contradicts an earlier one.
     pub(in crate::execution) fn claim(
         &mut self,
+        topology: &Topology,
         node: NodeId,
         name: &str,
         shape: Shape<'_>,
         source: String,
     ) -> Option<Verdict> {
         // A preempted thread runs on for a moment after its crash, when its writes have no effect.
-        let machine = self.machines.get(node.index());
+        let machine = topology.get(node);
         if machine.is_some_and(|machine| !machine.up && machine.incarnation > 0) {
             return None;
         }
@@ -39,55 +41,33 @@ impl State {
         let new = Claimed { node, incarnation, at: kernel::now(), value, source };
 
         let name = one_line(name);
-        let earlier = match shape {
-            Shape::Agree { key, .. } => self.agree(&name, key, &new),
-            Shape::NeverDecreases(parts) => self.never_decrease(&name, parts, &new),
-        }?;
-        Some(self.conflict(name, shape, [earlier, new]))
+        let Comparison { is_compared, contradicted } = match shape {
+            Shape::Agree { key, .. } => self.invariants.agree(&name, key, &new),
+            Shape::NeverDecreases(parts) => self.invariants.never_decrease(&name, parts, &new),
+        };
+        self.add(Fact::Invariant { name: name.clone(), is_compared });
+        Some(self.conflict(topology, name, shape, [contradicted?, new]))
     }
 
-    /// Returns the earlier claim of this key, if that has another value.
-    fn agree(&mut self, name: &str, key: &str, new: &Claimed) -> Option<Claimed> {
-        let entry = self.invariants.agreed.entry((name.to_owned(), key.to_owned()));
-        let first = entry.or_insert_with(|| new.clone());
-
-        // One process would hardly disagree with itself.
-        let is_compared = (first.node, first.incarnation) != (new.node, new.incarnation);
-        self.collector.add(Fact::Invariant { name: name.to_owned(), is_compared });
-        (first.value != new.value).then(|| first.clone())
-    }
-
-    /// Returns the machine's earlier claim, if that has a higher value.
-    fn never_decrease(&mut self, name: &str, parts: &[u64], new: &Claimed) -> Option<Claimed> {
-        let key = (new.node, name.to_owned());
-        let known = self.invariants.highest.get(&key);
-        self.collector.add(Fact::Invariant { name: name.to_owned(), is_compared: known.is_some() });
-
-        match known {
-            Some((highest, claim)) if **highest > *parts => Some(claim.clone()),
-            Some((highest, _)) if **highest == *parts => None,
-            _ => {
-                self.invariants.highest.insert(key, (parts.to_vec(), new.clone()));
-                None
-            }
-        }
-    }
-
-    /// Forgets the values of a machine that has lost its disk. What it has agreed to still holds.
-    pub(in crate::execution) fn forget_highest(&mut self, node: NodeId) {
-        self.invariants.highest.retain(|(owner, _), _| *owner != node);
-    }
-
-    fn conflict(&mut self, name: String, shape: Shape<'_>, mut claims: [Claimed; 2]) -> Verdict {
+    /// Describes two claims that contradict each other, and keeps them for the trace.
+    fn conflict(
+        &mut self,
+        topology: &Topology,
+        name: String,
+        shape: Shape<'_>,
+        mut claims: [Claimed; 2],
+    ) -> Verdict {
         [claims[0].value, claims[1].value] =
             excerpts(claims.each_ref().map(|claim| cleaned(&claim.value)));
         let [old, new] = &claims;
-        let (who, when) = (self.name(new.node), time(old.at));
+        let who = topology.name(new.node);
+        let when = time(old.at);
         let restart = if old.incarnation < new.incarnation { ", before its restart" } else { "" };
 
         let (subject, message) = match shape {
             Shape::Agree { key, .. } => {
-                let (key, other) = (clipped(&cleaned(key)), self.name(old.node));
+                let key = clipped(&cleaned(key));
+                let other = topology.name(old.node);
                 let restart = if old.node == new.node { restart } else { "" };
                 let message = format!(
                     "{who} has {} for {key}, but {other} had {} at {when}{restart}",

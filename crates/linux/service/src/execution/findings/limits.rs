@@ -2,7 +2,9 @@
 
 use crate::evidence::Fact;
 use crate::evidence::strays::stray_warning;
-use crate::execution::state::State;
+use crate::execution::state::findings::Findings;
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::RunEvent;
 use checkers::Verdict;
 use kernel::control;
@@ -27,71 +29,70 @@ const SET_TWICE: [&str; 5] = [
     "GlobalPoolAlreadyInitialized",
 ];
 
-impl State {
-    /// Turns a violation into an unknown verdict if it was evidently caused by nodes sharing a
-    /// static, which real processes would not do.
-    pub(in crate::execution) fn discount_statics(&self, verdict: Verdict) -> Verdict {
-        let Verdict::Violated(anomaly) = &verdict else { return verdict };
-        let processes = self.collector.closures;
-        let cause = if processes > 1
-            && SET_TWICE.iter().any(|phrase| anomaly.message.contains(phrase))
-        {
-            "a second process set a global that the first had set: use `try_init`"
-        } else if kernel::is_stuck_on_static() {
-            "a restarted node depends on a lock or a thread from before its crash: keep those in \
-             values that the node creates"
-        } else {
-            return verdict;
-        };
-        Verdict::Unknown(format!(
-            "the harness shares statics between machines and across crashes, and {cause}, or \
-             start the service's binary with `machine.run` (the failure was `{anomaly}`)"
-        ))
+/// Turns a violation into an unknown verdict if it was evidently caused by nodes sharing a
+/// static, which real processes would not do.
+pub(in crate::execution) fn discount_statics(findings: &Findings, verdict: Verdict) -> Verdict {
+    let Verdict::Violated(anomaly) = &verdict else { return verdict };
+    let processes = findings.collector.closures;
+    let cause = if processes > 1 && SET_TWICE.iter().any(|phrase| anomaly.message.contains(phrase))
+    {
+        "a second process set a global that the first had set: use `try_init`"
+    } else if kernel::is_stuck_on_static() {
+        "a restarted node depends on a lock or a thread from before its crash: keep those in \
+         values that the node creates"
+    } else {
+        return verdict;
+    };
+    Verdict::Unknown(format!(
+        "the harness shares statics between machines and across crashes, and {cause}, or \
+         start the service's binary with `machine.run` (the failure was `{anomaly}`)"
+    ))
+}
+
+/// Returns the line of a failure's message about the user's statics, if processes have shared
+/// any that have changed.
+pub(in crate::execution) fn note_on_statics(findings: &Findings, topology: &Topology) -> String {
+    let has_restart = topology.machines().any(|machine| machine.lives > 1);
+    let effect = match findings.collector.closures {
+        0 | 1 => return String::new(),
+        _ if has_restart => "a node restarted, but these statics kept their values",
+        _ => "several nodes shared these statics",
+    };
+
+    let mut statics = kernel::changed_statics(&own_crates());
+    statics.retain(|name| !OWN_MODULES.iter().any(|module| name.starts_with(module)));
+    let Some(shown) = statics.chunks(MAX_STATICS).next() else { return String::new() };
+    let more = if statics.len() > shown.len() { ", …" } else { "" };
+    format!(
+        "\n  note     {effect}: {}{more}. To rule them out as the cause, start the service's \
+         binary with `machine.run`",
+        shown.join(", ")
+    )
+}
+
+/// Records each path that a node has changed outside its folder.
+pub(in crate::execution) fn add_stray_writes(findings: &mut Findings, topology: &Topology) {
+    let is_server = |id| topology.node_of(id).is_some() && id != topology.body_machine();
+    let stray = control::stray_writes().into_iter().filter(|(id, _)| is_server(*id));
+    let mut paths: Vec<_> = stray.map(|(_, path)| path).collect();
+    paths.sort_by_key(|path| path.starts_with("/tmp"));
+    for path in paths.iter().take(MAX_STRAY_PATHS) {
+        findings.add(Fact::StrayWrite(path.display().to_string()));
     }
+}
 
-    /// Returns the line of a failure's message about the user's statics, if processes have shared
-    /// any that have changed.
-    pub(in crate::execution) fn note_on_statics(&self) -> String {
-        let has_restart = self.machines.iter().any(|machine| machine.lives > 1);
-        let effect = match self.collector.closures {
-            0 | 1 => return String::new(),
-            _ if has_restart => "a node restarted, but these statics kept their values",
-            _ => "several nodes shared these statics",
-        };
-
-        let mut statics = kernel::changed_statics(&own_crates());
-        statics.retain(|name| !OWN_MODULES.iter().any(|module| name.starts_with(module)));
-        let Some(shown) = statics.chunks(MAX_STATICS).next() else { return String::new() };
-        let more = if statics.len() > shown.len() { ", …" } else { "" };
-        format!(
-            "\n  note     {effect}: {}{more}. To rule them out as the cause, start the service's \
-             binary with `machine.run`",
-            shown.join(", ")
-        )
-    }
-
-    /// Records each path that a node has changed outside its folder.
-    pub(in crate::execution) fn add_stray_writes(&mut self) {
-        let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
-        let stray = control::stray_writes()
-            .into_iter()
-            .filter(|(id, _)| is_node(id) && *id != self.body_machine());
-        let mut paths: Vec<_> = stray.map(|(_, path)| path).collect();
-        paths.sort_by_key(|path| path.starts_with("/tmp"));
-        for path in paths.iter().take(MAX_STRAY_PATHS) {
-            self.collector.add(Fact::StrayWrite(path.display().to_string()));
-        }
-    }
-
-    /// Appends a warning to `events` if nodes have changed paths outside their folders.
-    pub(in crate::execution) fn warn_of_stray_writes(&self, events: &mut Vec<RunEvent>) {
-        let warning = stray_warning(&self.collector.facts, self.options.client_kind, false);
-        if let (Some(warning), Some(last)) = (warning, events.last()) {
-            let mut event = TraceEvent { origin: None, peer: None, ..last.trace.clone() };
-            event.node = node::NodeId(0);
-            event.set_log(format!("WARNING nodes wrote {warning}"));
-            events.push(event.into());
-        }
+/// Appends a warning to `events` if nodes have changed paths outside their folders.
+pub(in crate::execution) fn warn_of_stray_writes(
+    findings: &Findings,
+    input: &Input,
+    events: &mut Vec<RunEvent>,
+) {
+    let warning = stray_warning(findings.facts(), input.options.client_kind, false);
+    if let (Some(warning), Some(last)) = (warning, events.last()) {
+        let mut event = TraceEvent { origin: None, peer: None, ..last.trace.clone() };
+        event.node = node::NodeId(0);
+        event.set_log(format!("WARNING nodes wrote {warning}"));
+        events.push(event.into());
     }
 }
 

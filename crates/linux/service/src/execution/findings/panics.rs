@@ -10,6 +10,8 @@
 //!
 //! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
 
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::LogLine;
 use crate::execution::state::{SharedRun, State};
 use crate::options::Options;
@@ -88,7 +90,8 @@ pub(in crate::execution) fn install() {
     let address = |hook: &Hook| std::ptr::from_ref(&**hook).addr();
     let mut hook = take_hook();
     if address(&hook) != HOOK.load(Ordering::Relaxed) {
-        let (inner, guard) = (hook, Reinstall);
+        let inner = hook;
+        let guard = Reinstall;
         hook = Box::new(move |info| {
             let _owned = &guard;
             // If the inner hook exited the process, std's hook lock would stay held. So call it
@@ -108,7 +111,8 @@ pub(in crate::execution) fn install() {
 /// hook should run.
 fn observe(info: &PanicHookInfo<'_>) -> bool {
     let (file, line) = info.location().map_or(("", 0), |at| (at.file(), at.line()));
-    let (file, message) = (file.to_owned(), message(info.payload()));
+    let file = file.to_owned();
+    let message = message(info.payload());
     // Outside a run, only forward to the inner hook. This hook is never removed, because a crashed
     // thread may still hold std's hook lock.
     let (Some(shared), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
@@ -189,72 +193,71 @@ pub(in crate::execution) fn wake_on_failure(body: &Waker) {
     panics().body = Some(body.clone());
 }
 
-impl State {
-    /// Returns the verdict if a panic has failed the run, and moves the run's panics to the trace.
-    /// That verdict replaces a later violation of the engine's.
-    pub(in crate::execution) fn take_panic(&mut self) -> Option<Verdict> {
-        let (failure, seen) = {
-            let mut panics = panics();
-            panics.body = None;
-            (panics.failure.take(), std::mem::take(&mut panics.seen))
-        };
-        // The body has no log, and its panic is the report's headline.
-        let logged = seen.iter().filter(|panic| panic.machine != Some(kernel::Id::TEST));
-        self.trace.panics = logged.flat_map(Panic::log_lines).collect();
+/// Returns the verdict if a panic has failed the run, and moves the run's panics to the trace.
+/// That verdict replaces a later violation of the engine's.
+pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
+    let State { input: Input { options, .. }, topology, trace, findings, .. } = state;
+    let (failure, seen) = {
+        let mut panics = panics();
+        panics.body = None;
+        (panics.failure.take(), std::mem::take(&mut panics.seen))
+    };
+    // The body has no log, and its panic is the report's headline.
+    let logged = seen.iter().filter(|panic| panic.machine != Some(kernel::Id::TEST));
+    trace.panics = logged.flat_map(Panic::log_lines).collect();
 
-        let panic = failure?;
-        if panic.is_internal(&self.options) {
-            let why = format!("the harness cannot run this case: {}", panic.message);
-            return Some(Verdict::Unknown(why));
-        }
-
-        let mut anomaly = self.describe_panic(&panic);
-        match self.wrong.take_if(|wrong| wrong.is_violated() && !panic.is_late) {
-            // The exit of its machine has already been named after it.
-            Some(Verdict::Violated(later)) if later.signature() == anomaly.signature() => {
-                anomaly = later;
-            }
-            Some(Verdict::Violated(later)) => {
-                add_consequence(&mut anomaly, &later.to_string(), &later);
-            }
-            _ if panic.uncaught || panic.needs_threads(&self.options) => {}
-            _ => {
-                anomaly.message += " (to accept a panic that the service survives, add \
-                                    `allow_caught_panics = true` to `#[tribunal::test]`)";
-            }
-        }
-        Some(Verdict::Violated(anomaly))
+    let panic = failure?;
+    if panic.is_internal(options) {
+        let why = format!("the harness cannot run this case: {}", panic.message);
+        return Some(Verdict::Unknown(why));
     }
 
-    /// Returns the panic that has probably made a closure exit, among those since this time: the
-    /// one that fails the run, or else the last.
-    pub(in crate::execution) fn panic_before_exit(
-        &self,
-        node: NodeId,
-        since: u64,
-    ) -> Option<Anomaly> {
-        let machine = Some(self.machines[node.index()].id);
-        let is_cause = |panic: &&Panic| {
-            panic.machine == machine && panic.at >= since && !panic.is_internal(&self.options)
-        };
-
-        let panics = panics();
-        let cause = panics.failure.iter().chain(panics.seen.iter().rev()).find(is_cause)?;
-        Some(self.describe_panic(cause))
-    }
-
-    fn describe_panic(&self, panic: &Panic) -> Anomaly {
-        let machine = panic.machine.filter(|machine| *machine != self.body_machine());
-        let who = machine.and_then(|machine| self.column(machine)).map(|node| self.name(node));
-
-        let mut anomaly =
-            panic_anomaly(&who.unwrap_or_default(), &panic.location(), &panic.message);
-        if panic.needs_threads(&self.options) {
-            anomaly.message +=
-                " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
+    let mut anomaly = describe_panic(topology, options, &panic);
+    let later = if panic.is_late { None } else { findings.take_violation() };
+    match later {
+        // The exit of its machine has already been named after it.
+        Some(later) if later.signature() == anomaly.signature() => {
+            anomaly = later;
         }
-        anomaly
+        Some(later) => {
+            add_consequence(&mut anomaly, &later.to_string(), &later);
+        }
+        _ if panic.uncaught || panic.needs_threads(options) => {}
+        _ => {
+            anomaly.message += " (to accept a panic that the service survives, add \
+                                `allow_caught_panics = true` to `#[tribunal::test]`)";
+        }
     }
+    Some(Verdict::Violated(anomaly))
+}
+
+/// Returns the panic that has probably made a closure exit, among those since this time: the
+/// one that fails the run, or else the last.
+pub(in crate::execution) fn panic_before_exit(
+    topology: &Topology,
+    options: &Options,
+    node: NodeId,
+    since: u64,
+) -> Option<Anomaly> {
+    let machine = Some(topology[node].id);
+    let is_cause = |panic: &&Panic| {
+        panic.machine == machine && panic.at >= since && !panic.is_internal(options)
+    };
+
+    let panics = panics();
+    let cause = panics.failure.iter().chain(panics.seen.iter().rev()).find(is_cause)?;
+    Some(describe_panic(topology, options, cause))
+}
+
+fn describe_panic(topology: &Topology, options: &Options, panic: &Panic) -> Anomaly {
+    let machine = panic.machine.filter(|machine| *machine != topology.body_machine());
+    let who = machine.and_then(|machine| topology.column(machine)).map(|node| topology.name(node));
+
+    let mut anomaly = panic_anomaly(&who.unwrap_or_default(), &panic.location(), &panic.message);
+    if panic.needs_threads(options) {
+        anomaly.message += " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
+    }
+    anomaly
 }
 
 impl Panic {
@@ -262,7 +265,7 @@ impl Panic {
     fn now() -> Self {
         let run = SharedRun::current();
         let state = run.as_ref().and_then(SharedRun::try_state);
-        let is_late = state.is_some_and(|state| state.wrong.is_some());
+        let is_late = state.is_some_and(|state| state.findings.has_verdict());
         Self { machine: kernel::here(), at: kernel::now(), is_late, ..Self::default() }
     }
 

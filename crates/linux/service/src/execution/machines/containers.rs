@@ -2,12 +2,11 @@
 
 use crate::container::Container;
 use crate::evidence::Fact;
-use crate::execution::state::contained::{Contained, command_of};
-use crate::execution::state::{SharedRun, State};
-use crate::lifecycle::HealthTimes;
+use crate::execution::state::SharedRun;
+use crate::execution::state::contained::Contained;
 use checkers::Verdict;
 use explorer::output::describe_output;
-use kernel::{Program, control};
+use kernel::control;
 use node::NodeId;
 use std::future::poll_fn;
 use std::net::SocketAddr;
@@ -22,47 +21,12 @@ const LISTEN_TIME: Duration = Duration::from_secs(10);
 /// How long a prepared container gets to shut down.
 const STOP_TIME: Duration = Duration::from_secs(60);
 
-impl State {
-    /// Returns a program that runs a command on a machine: in its container, or else in its folder.
-    pub(in crate::execution) fn program(&self, node: NodeId, command: &Command) -> Program {
-        let machine = &self.machines[node.index()];
-        let plain = || Program::new(command, &machine.folder);
-        machine.container.as_ref().map_or_else(plain, |container| container.program(command))
-    }
-
-    /// Returns a machine's container, unless the run has failed to create it.
-    fn container(&mut self, node: NodeId) -> Option<&mut Contained> {
-        let (name, machine) = (self.name(node), &mut self.machines[node.index()]);
-        let has_failed = self.wrong.is_some();
-        assert!(machine.container.is_some() || has_failed, "{name}: call `use_container` first");
-        machine.container.as_mut()
-    }
-
-    pub(in crate::execution) fn health_check(&self, node: NodeId) -> Option<Command> {
-        command_of(&self.machines[node.index()].container.as_ref()?.health_check)
-    }
-
-    /// Returns the times of a Compose service's health check.
-    pub(in crate::execution) fn health_times(&self, node: NodeId) -> Option<HealthTimes> {
-        self.health_check(node).and(Some(self.machines[node.index()].life.as_ref()?.rules.health))
-    }
-
-    /// Returns the entrypoint of a machine's container. If there is none, the run ends.
-    pub(in crate::execution) fn entrypoint(&mut self, node: NodeId) -> Option<Command> {
-        let entrypoint = self.container(node)?.entrypoint();
-        if entrypoint.is_none() {
-            let why = format!("{}: its image has no entrypoint and no command", self.name(node));
-            self.found(Verdict::Unknown(why));
-        }
-        entrypoint
-    }
-}
-
 impl SharedRun {
     pub(crate) fn use_container(&self, node: NodeId, container: &Container) {
         let mut state = self.state();
-        let is_first_run = state.case.is_none();
-        let (name, machine) = (state.name(node), &mut state.machines[node.index()]);
+        let is_first_run = state.input.is_first_run();
+        let name = state.topology.name(node);
+        let machine = &mut state.topology[node];
         let is_unused = machine.code.is_none() && machine.container.is_none();
         assert!(is_unused && machine.setup_steps == 0, "{name}: call `use_container` first, once");
         if let Some(address) = container.address {
@@ -75,14 +39,36 @@ impl SharedRun {
         }
     }
 
+    /// Returns a copy of a machine's container, unless the run has failed to create it.
+    fn container(&self, node: NodeId) -> Option<Contained> {
+        let state = self.state();
+        let container = state.topology[node].container.clone();
+
+        let is_explained = container.is_some() || state.findings.has_verdict();
+        assert!(is_explained, "{}: call `use_container` first", state.topology.name(node));
+        container
+    }
+
+    /// Returns the entrypoint of a machine's container. If there is none, the run ends.
+    pub(in crate::execution) fn entrypoint(&self, node: NodeId) -> Option<Command> {
+        let entrypoint = self.container(node)?.entrypoint();
+        if entrypoint.is_none() {
+            let mut state = self.state();
+            let name = state.topology.name(node);
+            let why = format!("{name}: its image has no entrypoint and no command");
+            state.found(Verdict::Unknown(why));
+        }
+        entrypoint
+    }
+
     pub(crate) fn run_entrypoint(&self, node: NodeId) {
-        let entrypoint = self.state().entrypoint(node);
-        entrypoint.iter().for_each(|command| self.run(node, command));
+        if let Some(command) = self.entrypoint(node) {
+            self.run(node, &command);
+        }
     }
 
     pub(crate) async fn prepare_entrypoint(&self, node: NodeId) {
-        let entrypoint = self.state().entrypoint(node);
-        if let Some(command) = entrypoint {
+        if let Some(command) = self.entrypoint(node) {
             self.prepare(node, &command, async { _ = self.await_health(node).await }).await;
         }
     }
@@ -95,18 +81,21 @@ impl SharedRun {
         ready: impl Future,
     ) {
         let Some(step) = self.state().begin_step(node) else { return };
-        let Some(container) = self.state().container(node).cloned() else { return };
-        let (began, machine) = (kernel::now(), self.state().kernel_id(node));
+        let Some(container) = self.container(node) else { return };
+        let began = kernel::now();
+        let machine = self.state().topology.kernel_id(node);
         let _running = self.time_step(node, "its first start");
         let program = container.program(command).as_init();
-        let (mut job, mut ready) = (pin!(self.run_job(machine, &program, false)), pin!(ready));
+        let mut job = pin!(self.run_job(machine, &program, false));
+        let mut ready = pin!(ready);
         let early_exit = poll_fn(|cx| match job.as_mut().poll(cx) {
             Poll::Ready(output) => Poll::Ready(Some(output)),
             Poll::Pending => ready.as_mut().poll(cx).map(|_| None),
         });
         match early_exit.await {
             Some(output) if !output.status.success() => {
-                let (name, how) = (self.state().name(node), describe_output(&output));
+                let name = self.state().topology.name(node);
+                let how = describe_output(&output);
                 return self.refuse(format!("{name}: its first start ends with {how}")).await;
             }
             Some(_) => {}
@@ -117,7 +106,7 @@ impl SharedRun {
             }
         }
         // Cases do not know what this start has shown.
-        self.state().machines[node.index()].container = Some(container);
+        self.state().topology[node].container = Some(container);
         self.end_step(machine, step, began);
     }
 
@@ -128,9 +117,9 @@ impl SharedRun {
         node: NodeId,
         is_only_sign: bool,
     ) -> bool {
-        let Some(container) = self.state().container(node).cloned() else { return false };
+        let Some(container) = self.container(node) else { return false };
         let (machine, ports, is_preparing) = {
-            let machine = &self.state().machines[node.index()];
+            let machine = &self.state().topology[node];
             let ports = machine.life.as_ref().map(|life| life.rules.ports.clone());
             (machine.id, ports.unwrap_or_default(), machine.code.is_none())
         };
@@ -161,10 +150,11 @@ impl SharedRun {
             }
             None => {
                 let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
-                let (listens, mut state) = (timeout(limit, listening).await.is_ok(), self.state());
+                let listens = timeout(limit, listening).await.is_ok();
+                let mut state = self.state();
                 if !listens && container.health_check.is_empty() {
-                    let name = state.name(node);
-                    state.collector.add(Fact::Note(format!(
+                    let name = state.topology.name(node);
+                    state.findings.add(Fact::Note(format!(
                         "{name} opened no port within {limit:?}, so its recovery is unchecked, \
                          apart from exits. If it is a server, set `ready` to its port"
                     )));
@@ -173,7 +163,7 @@ impl SharedRun {
             }
             Some(false) => false,
         };
-        if let Some(container) = self.state().container(node) {
+        if let Some(container) = &mut self.state().topology[node].container {
             container.listens = Some(listens);
         }
         listens
@@ -182,8 +172,8 @@ impl SharedRun {
     /// Waits for a container's port and its health check. Returns whether it has either.
     pub(crate) async fn await_health(&self, node: NodeId) -> bool {
         let listens = self.await_listener(node, self.options().client_kind.is_system()).await;
-        let check = self.state().health_check(node);
-        let times = self.state().health_times(node);
+        let check = self.state().topology[node].health_check();
+        let times = self.state().topology[node].health_times();
         match check {
             // Compose has filled in its variables, which may be secrets.
             Some(command) => self.await_success(node, &command, "its health check", times).await,

@@ -6,6 +6,9 @@
 //! body can cause outages that are no faults, as by starting its database last, so it always does.
 
 use crate::execution::state::State;
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::Trace;
 use node::NodeId;
 use std::collections::BTreeSet;
 use world::parts::{AnyKind, ServiceKind};
@@ -16,97 +19,94 @@ const GIVE_UP_TIME: u64 = 60_000_000_000;
 /// How long a restarted database may still refuse its clients, in nanoseconds.
 const WARM_UP_TIME: u64 = 2_000_000_000;
 
-impl State {
-    /// Returns the line to append to the report of an unexpected exit, or an empty string.
-    pub(super) fn restart_hint(&self, node: NodeId, status: Option<i32>) -> String {
-        let has_restart = self.driven.supervised.contains_key(&node);
-        if has_restart || status == Some(0) {
-            return String::new();
-        }
-
-        let group = &self.names[node.index()].0;
-        if !self.options.client_kind.is_system() {
-            return format!(
-                "\n  hint     if {group} may exit, and production restarts it, call \
-                 `Machine::restart_on_exit`"
-            );
-        }
-
-        let mut needed = self.dependencies(node).into_iter();
-        let Some(server) = needed.find(|server| self.was_unavailable(*server, node)) else {
-            return String::new();
-        };
-
-        let setting = match self.machines[node.index()].life {
-            Some(_) => "`restart: on-failure` for it in the Compose file".to_owned(),
-            None => format!("`restart = true` in [machines.{group}]"),
-        };
-        format!(
-            "\n  hint     {} was unavailable: if production restarts {group}, set {setting}",
-            self.name(server)
-        )
+/// Returns the line to append to the report of an unexpected exit, or an empty string.
+pub(super) fn restart_hint(state: &State, node: NodeId, status: Option<i32>) -> String {
+    let State { input, topology, trace, .. } = state;
+    if topology[node].supervisor.is_some() || status == Some(0) {
+        return String::new();
     }
 
-    /// Returns the machines to which a node has sent requests. If there are none, its first
-    /// connection may have been refused, so this returns all other services but its clients.
-    fn dependencies(&self, node: NodeId) -> BTreeSet<NodeId> {
-        let all = (0..self.machines.len() as u16).map(NodeId);
-        let mut possible = BTreeSet::from_iter(
-            all.filter(|other| self.names[other.index()].0 != self.names[node.index()].0),
+    let group = topology.group_name(node);
+    if !input.is_system() {
+        return format!(
+            "\n  hint     if {group} may exit, and production restarts it, call \
+             `Machine::restart_on_exit`"
         );
-        let mut used = BTreeSet::new();
+    }
 
-        // The end that has connected sends on the odd stream.
-        let sends = self.trace.transfers.iter().filter(|transfer| transfer.is_send);
-        for request in sends.filter(|send| send.message.stream % 2 == 1).map(|send| send.address) {
-            if request.to == node {
-                possible.remove(&request.from);
-            } else if request.from == node && request.to.index() < self.machines.len() {
-                used.insert(request.to);
-            }
+    let mut needed = dependencies(topology, trace, node).into_iter();
+    let Some(server) = needed.find(|server| was_unavailable(state, *server, node)) else {
+        return String::new();
+    };
+
+    let setting = match topology[node].life {
+        Some(_) => "`restart: on-failure` for it in the Compose file".to_owned(),
+        None => format!("`restart = true` in [machines.{group}]"),
+    };
+    format!(
+        "\n  hint     {} was unavailable: if production restarts {group}, set {setting}",
+        topology.name(server)
+    )
+}
+
+/// Returns the machines to which a node has sent requests. If there are none, its first
+/// connection may have been refused, so this returns all other services but its clients.
+fn dependencies(topology: &Topology, trace: &Trace, node: NodeId) -> BTreeSet<NodeId> {
+    let is_other_service =
+        |other: &NodeId| topology.group_name(*other) != topology.group_name(node);
+    let mut possible = BTreeSet::from_iter(topology.nodes().filter(is_other_service));
+    let mut used = BTreeSet::new();
+
+    // The end that has connected sends on the odd stream.
+    let sends = trace.transfers.iter().filter(|transfer| transfer.is_send);
+    for request in sends.filter(|send| send.message.stream % 2 == 1).map(|send| send.address) {
+        if request.to == node {
+            possible.remove(&request.from);
+        } else if request.from == node && topology.is_node(request.to) {
+            used.insert(request.to);
         }
-
-        if used.is_empty() { possible } else { used }
     }
 
-    /// Returns whether the current process of `client` may have failed to reach `server` lately.
-    fn was_unavailable(&self, server: NodeId, client: NodeId) -> bool {
-        let started_at = self.machines[client.index()].started_at;
-        let since = started_at.max(kernel::now().saturating_sub(GIVE_UP_TIME));
-        let machine = &self.machines[server.index()];
+    if used.is_empty() { possible } else { used }
+}
 
-        let has_restarted = machine.incarnation > 1 && machine.started_at + WARM_UP_TIME >= since;
-        let is_raced = self.settings().eager && self.is_starting;
-        let was_broken = self.trace.broken_at.get(&[client, server]).is_some_and(|at| *at >= since);
+/// Returns whether the current process of `client` may have failed to reach `server` lately.
+fn was_unavailable(state: &State, server: NodeId, client: NodeId) -> bool {
+    let State { input, topology, trace, startup, .. } = state;
+    let started_at = topology[client].started_at;
+    let since = started_at.max(kernel::now().saturating_sub(GIVE_UP_TIME));
+    let machine = &topology[server];
 
-        !machine.is_started()
-            || has_restarted
-            || is_raced
-            || was_broken
-            || self.was_cut_off(server, client, since)
-    }
+    let has_restarted = machine.incarnation > 1 && machine.started_at + WARM_UP_TIME >= since;
+    let is_raced = input.settings().eager && startup.is_starting();
+    let was_broken = trace.broken_at.get(&[client, server]).is_some_and(|at| *at >= since);
 
-    /// Returns whether a pause, a partition or a failed lookup has separated two running machines
-    /// at any time from `since` on.
-    fn was_cut_off(&self, server: NodeId, client: NodeId, since: u64) -> bool {
-        let mut active = BTreeSet::new();
-        for event in self.trace.events.iter().filter(|event| [server, client].contains(&event.node))
-        {
-            let is_kind = |kind: AnyKind| self.fault_kind(event) == Some(kind);
-            match event.what {
-                EventKind::Fault => {
-                    let separates = is_kind(FaultKind::Cut.into())
-                        || (is_kind(FaultKind::Pause.into()) && event.node == server)
-                        || (is_kind(ServiceKind::Dns.into()) && event.at >= since);
-                    active.extend(event.origin.filter(|_| separates));
-                }
-                EventKind::Lifted if event.at < since => {
-                    active.retain(|origin| Some(*origin) != event.origin)
-                }
-                EventKind::Heal if event.at < since => active.clear(),
-                _ => {}
+    !machine.is_started()
+        || has_restarted
+        || is_raced
+        || was_broken
+        || was_cut_off(input, trace, server, client, since)
+}
+
+/// Returns whether a pause, a partition or a failed lookup has separated two running machines
+/// at any time from `since` on.
+fn was_cut_off(input: &Input, trace: &Trace, server: NodeId, client: NodeId, since: u64) -> bool {
+    let mut active = BTreeSet::new();
+    for event in trace.events.iter().filter(|event| [server, client].contains(&event.node)) {
+        let is_kind = |kind: AnyKind| input.fault_kind(event) == Some(kind);
+        match event.what {
+            EventKind::Fault => {
+                let separates = is_kind(FaultKind::Cut.into())
+                    || (is_kind(FaultKind::Pause.into()) && event.node == server)
+                    || (is_kind(ServiceKind::Dns.into()) && event.at >= since);
+                active.extend(event.origin.filter(|_| separates));
             }
+            EventKind::Lifted if event.at < since => {
+                active.retain(|origin| Some(*origin) != event.origin)
+            }
+            EventKind::Heal if event.at < since => active.clear(),
+            _ => {}
         }
-        !active.is_empty()
     }
+    !active.is_empty()
 }

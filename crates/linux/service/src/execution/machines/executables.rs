@@ -1,22 +1,21 @@
 //! Nodes that are unmodified programs: how they start and stop.
 
+use crate::execution::state::SharedRun;
 use crate::execution::state::machine::{Code, Stopping};
-use crate::execution::state::trace::RunEvent;
-use crate::execution::state::{SharedRun, State};
-use crate::scenario::role;
 use checkers::Verdict;
-use kernel::{Program, ProgramCall, control};
+use kernel::{Program, control};
 use node::NodeId;
 use std::process::Command;
 use std::time::Duration;
+use world::EventKind;
 use world::parts::nanos;
-use world::{EventKind, TraceEvent};
 
 impl SharedRun {
     pub(crate) fn run(&self, id: NodeId, command: &Command) {
         {
             let mut state = self.state();
-            let (program, machine) = (state.program(id, command), &mut state.machines[id.index()]);
+            let program = state.topology[id].program(command);
+            let machine = &mut state.topology[id];
             machine.code = Some(Code::Program(program));
             machine.runs_entrypoint =
                 machine.container.iter().any(|container| container.is_entrypoint(command));
@@ -25,13 +24,13 @@ impl SharedRun {
     }
 
     pub(crate) fn run_versions(&self, id: NodeId, old: &Command, new: &Command) {
-        let new = Code::Program(self.state().program(id, new));
-        self.state().set_upgrade(id, new, true);
+        let new = Code::Program(self.state().topology[id].program(new));
+        self.state().topology.set_upgrade(id, new, true);
         self.run(id, old);
     }
 
     pub(crate) fn set_grace(&self, id: NodeId, grace: Duration) {
-        self.state().machines[id.index()].grace = Some(grace);
+        self.state().topology[id].grace = Some(grace);
     }
 
     /// Starts one incarnation of a program.
@@ -43,7 +42,7 @@ impl SharedRun {
     ) {
         if let Err(why) = control::run(machine, program) {
             let mut state = self.state();
-            let why = format!("{}: {why}", role(&state.names, id));
+            let why = format!("{}: {why}", state.topology.name(id));
             state.found(Verdict::Unknown(why));
         }
     }
@@ -52,19 +51,20 @@ impl SharedRun {
     pub(in crate::execution) fn terminate(&self, id: NodeId, grace: Duration) {
         let (machine, incarnation, signal, passes_shell) = {
             let mut state = self.state();
-            let container = state.machines[id.index()].container.as_ref();
+            let container = state.topology[id].container.as_ref();
             let (name, signal) =
                 container.map_or(("TERM", libc::SIGTERM), |container| container.stop_signal);
             state.note(EventKind::Mark, id, None, &(), || format!("SIG{name}"));
-            let machine = &mut state.machines[id.index()];
+            let machine = &mut state.topology[id];
             machine.stopping = Some(Stopping { restart: false });
             (machine.id, machine.incarnation, signal, !machine.runs_entrypoint)
         };
         control::terminate(machine, signal, passes_shell);
-        let (shared, deadline) = (self.clone(), kernel::now().saturating_add(nanos(grace)));
+        let shared = self.clone();
+        let deadline = kernel::now().saturating_add(nanos(grace));
         kernel::start(kernel::Id::TEST, move || {
             kernel::sleep_until(deadline);
-            if shared.state().machines[id.index()].incarnation == incarnation {
+            if shared.state().topology[id].incarnation == incarnation {
                 shared.stopped(id, "is killed at the end of its grace period");
             }
         });
@@ -76,7 +76,7 @@ impl SharedRun {
         /// The statuses of a Rust panic, `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
         const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];
         let (machine, was_asked) = {
-            let machine = &self.state().machines[id.index()];
+            let machine = &self.state().topology[id];
             (machine.id, (machine.grace.is_some() || machine.stopping.is_some()) && !machine.up)
         };
         let status = status.unwrap_or_default();
@@ -90,8 +90,10 @@ impl SharedRun {
     /// Ends a program's grace period, unless it is over already.
     fn stopped(&self, id: NodeId, how: &str) {
         let mut state = self.state();
-        let machine = &mut state.machines[id.index()];
-        let (Some(stopping), machine) = (machine.stopping.take(), machine.id) else { return };
+        let machine = &mut state.topology[id];
+        let Some(stopping) = machine.stopping.take() else { return };
+        let machine = machine.id;
+
         state.note(EventKind::Mark, id, None, &how, || how.to_owned());
         drop(state);
         control::crash(machine);
@@ -99,21 +101,5 @@ impl SharedRun {
             self.boot(id);
             self.state().notify();
         }
-    }
-}
-
-impl State {
-    /// Adds the programs' system calls to a run's events, by time.
-    pub(in crate::execution) fn merge_calls(
-        &self,
-        calls: &[ProgramCall],
-        events: &mut Vec<RunEvent>,
-    ) {
-        let called = |call: &ProgramCall| {
-            let node = self.column(call.machine)?;
-            Some(TraceEvent::new(call.at, node, EventKind::Mark, call.to_string()).into())
-        };
-        events.extend(calls.iter().filter_map(called));
-        events.sort_by_key(|event| event.at);
     }
 }

@@ -1,9 +1,21 @@
 //! Handles the end of a node's process: a failure, or else a restart.
+//!
+//! A server is meant to keep running, so its exit fails the test. These are the exceptions, in the
+//! order in which they apply:
+//!
+//! 1. A member that leaves its cluster may exit, and stays down.
+//! 2. A machine that cannot start on a damaged disk is *lost*, if `may_lose` allows that.
+//! 3. A process restarts if its supervisor or its Compose file allows the exit, or if its disk has
+//!    returned an error. It fails the test only if it keeps exiting after the faults.
+//! 4. A Compose service that exits with status 0 may be a one-off task. `stops` records that.
 
+use super::dependencies::restart_hint;
 use super::readiness::ready_timeout;
+use super::recovery::raise_stable_time;
 use crate::evidence::Fact;
 use crate::evidence::recovery::LateExit;
-use crate::execution::state::machine::Code;
+use crate::execution::findings::panics::panic_before_exit;
+use crate::execution::state::machine::STABLE_TIME;
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::Status;
 use checkers::{Anomaly, Verdict};
@@ -19,10 +31,15 @@ use world::parts::nanos;
 const RESTART_DELAY: u64 = 100_000_000;
 /// How long before its exit a program may have printed the reason, in nanoseconds.
 const LAST_WORDS_TIME: u64 = 1_000_000_000;
-/// How long a program must run after a failed exit to count as working again, in nanoseconds.
-const STABLE_TIME: u64 = 1_000_000_000;
 /// The number of failed exits after the heal that is worth a warning.
 const MANY_FAILURES: u32 = 2;
+/// The statuses with which a shell says that it could not start a program.
+const CANNOT_START: [i32; 2] = [126, 127];
+/// How often the delay of a restart doubles at most: in general, after the faults of a case with a
+/// recovery phase, and during that phase's watch.
+const MAX_DOUBLINGS: u32 = 6;
+const MAX_LATE_DOUBLINGS: u32 = 8;
+const MAX_WATCHED_DOUBLINGS: u32 = 7;
 
 /// How a process has ended.
 pub(in crate::execution) struct Exit {
@@ -40,16 +57,35 @@ impl Exit {
     }
 }
 
+/// What a machine's policy says about an exit.
+#[derive(Clone, Copy)]
+struct Ruling {
+    /// The next state of its life cycle, if it is a Compose service.
+    next: Option<Status>,
+    may_exit: bool,
+}
+
+/// What remains to be done about an exit, without the state's lock.
+enum Aftermath {
+    /// The run or the machine has ended already.
+    Nothing,
+    /// The rest of the process must end.
+    Crash,
+    /// Likewise, and the node starts again after a delay, unless its host's token has changed.
+    Restart { delay: u64, token: u32 },
+}
+
 impl SharedRun {
     /// Ends a node's process once the calling thread blocks. A panic hook cannot end it at once,
     /// because the thread would never release std's hook lock.
     pub(in crate::execution) fn exit_soon(&self, machine: kernel::Id, why: String) {
-        let Some(id) = self.state().column(machine) else { return };
+        let Some(id) = self.state().topology.column(machine) else { return };
         let process = move |shared: &Self| {
-            let machine = &shared.state().machines[id.index()];
+            let machine = &shared.state().topology[id];
             machine.up.then_some(machine.incarnation)
         };
-        let (shared, before) = (self.clone(), process(self));
+        let shared = self.clone();
+        let before = process(self);
         kernel::start(kernel::Id(0), move || {
             if before.is_some() && process(&shared) == before {
                 shared.ended(id, Exit::of_closure(why));
@@ -57,162 +93,32 @@ impl SharedRun {
         });
     }
 
-    /// Handles a node's exit. An exit fails the test, unless the node's disk had returned an error.
-    /// In that case the node is restarted, as a supervisor would restart it.
-    pub(in crate::execution) fn ended(&self, id: NodeId, Exit { status, text: why, kind }: Exit) {
-        let mut state = self.state();
-        let machine = state.machines[id.index()].id;
-        let name = state.name(id);
-        // Many servers exit once they learn that they have been removed.
-        if state.membership.is_absent(id) {
-            let text = format!("exits, as a member that leaves may: {kind}");
-            state.note(EventKind::Mark, id, None, &text, || text.clone());
-            state.set_down(id);
-            drop(state);
-            // On one of the node's own threads, this does not return.
-            return control::crash(machine);
-        }
+    /// Handles a node's exit. On one of the node's own threads, this may not return.
+    pub(in crate::execution) fn ended(&self, id: NodeId, exit: Exit) {
+        let machine = self.state().topology[id].id;
+        let aftermath = self.state().handle_exit(id, exit);
 
-        let is_listed = |codes: &Vec<i32>| status.is_some_and(|status| codes.contains(&status));
-        let next = state.machines[id.index()].note_exit(status == Some(0));
-        let may_exit = match next {
-            Some(next) => matches!(next, Status::Restarting(_)),
-            None => {
-                state
-                    .driven
-                    .supervised
-                    .get(&id)
-                    .is_some_and(|policy| policy.as_ref().is_none_or(is_listed))
-                    && !(status == Some(0) && state.driven.never_succeed.contains(&id))
+        match aftermath {
+            Aftermath::Nothing => return,
+            Aftermath::Crash => {}
+            Aftermath::Restart { delay, token } => {
+                let shared = self.clone();
+                kernel::start(kernel::Id::TEST, move || {
+                    kernel::sleep_until(kernel::now() + delay);
+                    if shared.state().topology[id].host.token == token {
+                        shared.boot(id);
+                        shared.state().notify();
+                    }
+                });
             }
-        };
-        // With these statuses, the shell could not start the program. No restart will help.
-        if may_exit && matches!(status, Some(126 | 127)) {
-            return state.found(Verdict::Unknown(format!(
-                "{name} cannot start: it exits {why}\n  hint     check its command, and that \
-                 its program is on the PATH"
-            )));
         }
-
-        let was_refused = control::was_refused(machine);
-        let exited = &mut state.machines[id.index()];
-        exited.damage.is_unclean |= was_refused;
-        // A supervisor would restart it for ever, so a few attempts without faults must do.
-        let has_given_up = match may_exit {
-            true => exited.late_failures >= MANY_FAILURES,
-            false => !was_refused,
-        };
-        // Status 0 is no sign of damage: a member that was removed from its cluster exits with it.
-        let has_failed_to_start = status != Some(0) && has_given_up && state.is_just_started(id);
-        if has_failed_to_start && state.may_be_lost(id) {
-            state.lose(id, &format!("exits {why}"));
-            drop(state);
-            // On one of the node's own threads, this does not return.
-            return control::crash(machine);
-        }
-
-        if !may_exit && !was_refused {
-            let mut text = match next {
-                Some(Status::Failed(restarts @ 1..)) => {
-                    format!("{name} stays down after its {restarts} restarts: it exits {why}")
-                }
-                _ => format!("{name} exited unexpectedly: {why}"),
-            };
-            let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
-            let panic = state.cause_of_exit(id, is_program).filter(|_| status != Some(0));
-            let loss_hint = if has_failed_to_start { state.loss_hint(id) } else { String::new() };
-            // A closure's panic fails the test even if the node may restart.
-            let may_restart = is_program || panic.is_none();
-            if may_restart && loss_hint.is_empty() && !matches!(next, Some(Status::Failed(1..))) {
-                text += &state.restart_hint(id, status);
-            }
-            text += &loss_hint;
-            let is_awaited = match state.options.client_kind.is_system() {
-                false => is_program || state.awaits_readiness > 0,
-                true => state.is_starting,
-            };
-            let place = format!("{}, {kind}", state.names[id.index()].0);
-            let place = place.trim_end_matches([',', ' ']).to_owned().into();
-            let mut failure = Anomaly { place, ..Anomaly::new("service", "ended", text.clone()) };
-            if let Some(mut panic) = panic {
-                add_consequence(&mut panic, &text, &failure);
-                failure = panic;
-            }
-            let is_task = next == Some(Status::Finished)
-                && state.machines[id.index()].life.iter().any(|life| life.rules.may_finish)
-                && state.machines.iter().filter(|machine| !machine.is_finished()).count() > 1;
-            return match state.case {
-                _ if is_task => state.finish(id, failure),
-                // The body might wait for it forever, and never start its clients.
-                None if is_awaited => state.found(Verdict::Unknown(failure.message)),
-                _ => state.found(Verdict::Violated(failure)),
-            };
-        }
-        // A list names the statuses with which the program is meant to end.
-        let is_listed = state.driven.supervised.get(&id).is_some_and(Option::is_some) && may_exit;
-        // A Rust test has no recovery phase that would notice a loop of exits with status 0.
-        let is_failure = status != Some(0) && !is_listed || state.restarts_on_exit(id);
-        if let Some(verdict) = state.crash_loop(id, is_failure, &why) {
-            return state.found(verdict);
-        }
-        if state.restarts_on_exit(id) {
-            state.raise_stable_time(id);
-        }
-        if is_failure && state.driven.watched.as_mut().is_some_and(|failed| !failed.insert(id)) {
-            let text = format!("{name} keeps exiting, although the faults have ended: {why}");
-            return state.found(Verdict::violated("progress", "not ready", text));
-        }
-        let text = format!("exits: {why}");
-        state.note(EventKind::Mark, id, None, &text, || text.clone());
-        state.set_down(id);
-        let is_late = may_exit && is_failure && !state.has_faults();
-        let most = if state.settings().watch_s.is_some() && !state.has_faults() { 8 } else { 6 };
-        let (throttle, exited) = (state.recovery.throttle, &mut state.machines[id.index()]);
-        exited.watched_exits += u32::from(throttle.is_some());
-        let was_stable = kernel::now() >= exited.started_at + STABLE_TIME;
-        exited.has_failed = may_exit && is_failure && !was_stable;
-        exited.quick_failures = if exited.has_failed { exited.quick_failures + 1 } else { 0 };
-        exited.late_failures += u32::from(is_late);
-        exited.host.token += 1;
-        let token = exited.host.token;
-        // Each start costs real time, so a program that keeps failing is restarted less often.
-        let failures = if may_exit {
-            exited.quick_failures
-        } else {
-            exited.crash_loop.map_or(0, |crash_loop| crash_loop.1)
-        };
-        // So is any that keeps exiting while it is only watched.
-        let watched = throttle.map_or(0, |throttle| (4 * exited.watched_exits / throttle).min(7));
-        let delay = match next {
-            Some(Status::Restarting(delay)) => nanos(delay),
-            _ => RESTART_DELAY << (failures / 2).min(most).max(watched),
-        };
-        if exited.late_failures == MANY_FAILURES {
-            state.collector.add(Fact::KeepsExiting(name.clone()));
-        }
-        if !is_listed && !state.has_faults() {
-            let (at, group) =
-                (Duration::from_nanos(kernel::now() + delay), state.names[id.index()].0.clone());
-            state.recovery.exits.push(LateExit { at, name, group, status, text: why });
-        }
-        drop(state);
-        let shared = self.clone();
-        kernel::start(kernel::Id(0), move || {
-            kernel::sleep_until(kernel::now() + delay);
-            if shared.state().machines[id.index()].host.token == token {
-                shared.boot(id);
-                shared.state().notify();
-            }
-        });
-        // On one of the node's own threads, this does not return.
         control::crash(machine);
     }
 
     /// Handles each call of `exit` by a node's process.
     pub(in crate::execution) fn supervise(&self) {
         while let Some((machine, status)) = kernel::exited(None) {
-            let node = self.state().machines.iter().position(|there| there.id == machine);
-            let Some(node) = node.map(|node| NodeId(node as u16)) else { continue };
+            let Some(node) = self.state().topology.node_of(machine) else { continue };
             if !self.exits_on_request(node, status) {
                 let exit = self.state().describe_exit(node, status);
                 self.ended(node, exit);
@@ -222,41 +128,232 @@ impl SharedRun {
 }
 
 impl State {
+    /// Applies the rules in this file's doc.
+    fn handle_exit(&mut self, node: NodeId, exit: Exit) -> Aftermath {
+        // Many servers exit once they learn that they have been removed.
+        if self.topology.membership.is_absent(node) {
+            let text = format!("exits, as a member that leaves may: {}", exit.kind);
+            self.note(EventKind::Mark, node, None, &text, || text.clone());
+            self.set_down(node);
+            return Aftermath::Crash;
+        }
+
+        let machine = &mut self.topology[node];
+        let next = machine.note_exit(exit.status == Some(0));
+        let may_exit = match next {
+            Some(next) => matches!(next, Status::Restarting(_)),
+            None => machine.supervisor.as_ref().is_some_and(|policy| policy.allows(exit.status)),
+        };
+        let ruling = Ruling { next, may_exit };
+
+        // No restart would help.
+        if may_exit && exit.status.is_some_and(|status| CANNOT_START.contains(&status)) {
+            self.found(Verdict::Unknown(format!(
+                "{} cannot start: it exits {}\n  hint     check its command, and that its program \
+                 is on the PATH",
+                self.topology.name(node),
+                exit.text
+            )));
+            return Aftermath::Nothing;
+        }
+
+        let was_refused = control::was_refused(machine.id);
+        machine.damage.is_unclean |= was_refused;
+        // A supervisor would restart it for ever, so a few attempts without faults must do.
+        let has_given_up =
+            if may_exit { machine.late_failures >= MANY_FAILURES } else { !was_refused };
+        // Status 0 is no sign of damage: a member that was removed from its cluster exits with it.
+        let has_failed_to_start =
+            exit.status != Some(0) && has_given_up && self.is_just_started(node);
+
+        if has_failed_to_start && self.topology.may_be_lost(node) {
+            self.lose(node, &format!("exits {}", exit.text));
+            Aftermath::Crash
+        } else if may_exit || was_refused {
+            self.plan_restart(node, exit, ruling)
+        } else {
+            let failure = self.unexpected_exit(node, &exit, ruling, has_failed_to_start);
+            self.report_exit(node, failure, ruling);
+            Aftermath::Nothing
+        }
+    }
+
+    /// Describes an exit that nothing allows, as the consequence of its panic if it has had one.
+    fn unexpected_exit(
+        &mut self,
+        node: NodeId,
+        exit: &Exit,
+        ruling: Ruling,
+        has_failed_to_start: bool,
+    ) -> Anomaly {
+        let name = self.topology.name(node);
+        let why = &exit.text;
+        let restarts = match ruling.next {
+            Some(Status::Failed(restarts)) => restarts,
+            _ => 0,
+        };
+        let mut text = match restarts {
+            0 => format!("{name} exited unexpectedly: {why}"),
+            _ => format!("{name} stays down after its {restarts} restarts: it exits {why}"),
+        };
+
+        let panic = self.cause_of_exit(node).filter(|_| exit.status != Some(0));
+        let loss_hint = if has_failed_to_start { self.loss_hint(node) } else { String::new() };
+        // A closure's panic fails the test even if the node may restart.
+        let may_restart = self.topology[node].runs_program() || panic.is_none();
+        if may_restart && loss_hint.is_empty() && restarts == 0 {
+            text += &restart_hint(self, node, exit.status);
+        }
+        text += &loss_hint;
+
+        let place = format!("{}, {}", self.topology.group_name(node), exit.kind);
+        let place = place.trim_end_matches([',', ' ']).to_owned().into();
+        let failure = Anomaly { place, ..Anomaly::new("service", "ended", text.clone()) };
+
+        let Some(mut panic) = panic else { return failure };
+        add_consequence(&mut panic, &text, &failure);
+        panic
+    }
+
+    /// Ends the run with such an exit, unless the node may be a one-off task.
+    fn report_exit(&mut self, node: NodeId, failure: Anomaly, ruling: Ruling) {
+        let machine = &self.topology[node];
+        let is_task = ruling.next == Some(Status::Finished)
+            && machine.life.iter().any(|life| life.rules.may_finish)
+            && self.topology.machines().filter(|other| !other.is_finished()).count() > 1;
+        let is_awaited = match self.input.is_system() {
+            true => self.startup.is_starting(),
+            false => machine.runs_program() || self.startup.awaits_readiness(),
+        };
+
+        if is_task {
+            self.finish(node, failure);
+        } else if is_awaited && self.input.is_first_run() {
+            // The body might wait for it forever, and never start its clients.
+            self.found(Verdict::Unknown(failure.message));
+        } else {
+            self.found(Verdict::Violated(failure));
+        }
+    }
+
+    /// Handles an exit that is followed by a restart, unless the node keeps exiting.
+    fn plan_restart(&mut self, node: NodeId, exit: Exit, ruling: Ruling) -> Aftermath {
+        let supervisor = self.topology[node].supervisor.as_ref();
+        // A list names the statuses with which the program is meant to end.
+        let is_listed =
+            ruling.may_exit && supervisor.is_some_and(|policy| policy.statuses.is_some());
+        // A Rust test has no recovery phase that would notice a loop of exits with status 0.
+        let must_get_stable = supervisor.is_some() && !self.input.is_system();
+        let is_failure = exit.status != Some(0) && !is_listed || must_get_stable;
+
+        if let Some(verdict) = self.crash_loop(node, is_failure, &exit.text) {
+            self.found(verdict);
+            return Aftermath::Nothing;
+        }
+        if must_get_stable {
+            raise_stable_time(&mut self.topology[node], &self.input.options);
+        }
+
+        let name = self.topology.name(node);
+        if is_failure && self.driven.watched.as_mut().is_some_and(|failed| !failed.insert(node)) {
+            let text =
+                format!("{name} keeps exiting, although the faults have ended: {}", exit.text);
+            self.found(Verdict::violated("progress", "not ready", text));
+            return Aftermath::Nothing;
+        }
+
+        let text = format!("exits: {}", exit.text);
+        self.note(EventKind::Mark, node, None, &text, || text.clone());
+        self.set_down(node);
+        self.count_exit(node, ruling.may_exit && is_failure);
+
+        let delay = self.restart_delay(node, ruling);
+        if !is_listed && !self.has_faults() {
+            let at = Duration::from_nanos(kernel::now() + delay);
+            let group = self.topology.group_name(node).to_owned();
+            let Exit { status, text, .. } = exit;
+            self.driven.recovery.exits.push(LateExit { at, name, group, status, text });
+        }
+
+        // A new token cancels any earlier plan to start the node.
+        let host = &mut self.topology[node].host;
+        host.token += 1;
+        Aftermath::Restart { delay, token: host.token }
+    }
+
+    /// Updates a node's counts of exits. `is_failure` says that it may exit, but has had an error.
+    fn count_exit(&mut self, node: NodeId, is_failure: bool) {
+        let is_late = is_failure && !self.has_faults();
+        let machine = &mut self.topology[node];
+
+        machine.watched_exits += u32::from(self.driven.recovery.throttle.is_some());
+        machine.has_failed = is_failure && machine.uptime() < STABLE_TIME;
+        machine.quick_failures = if machine.has_failed { machine.quick_failures + 1 } else { 0 };
+        machine.late_failures += u32::from(is_late);
+
+        if machine.late_failures == MANY_FAILURES {
+            self.findings.add(Fact::KeepsExiting(self.topology.name(node)));
+        }
+    }
+
+    /// Returns the time until a node that has just exited starts again.
+    fn restart_delay(&self, node: NodeId, ruling: Ruling) -> u64 {
+        if let Some(Status::Restarting(delay)) = ruling.next {
+            return nanos(delay);
+        }
+
+        // Each start costs real time, so the delay doubles with every second failure in a row.
+        let machine = &self.topology[node];
+        let failures = match ruling.may_exit {
+            true => machine.quick_failures,
+            false => machine.crash_loop.map_or(0, |(_, count)| count),
+        };
+        let is_late = self.input.settings().watch_s.is_some() && !self.has_faults();
+        let for_failures =
+            (failures / 2).min(if is_late { MAX_LATE_DOUBLINGS } else { MAX_DOUBLINGS });
+
+        // During a watch, it also doubles four times over every `throttle` exits of any kind.
+        let throttle = self.driven.recovery.throttle;
+        let for_watch = throttle.map_or(0, |throttle| 4 * machine.watched_exits / throttle);
+        RESTART_DELAY << for_failures.max(for_watch.min(MAX_WATCHED_DOUBLINGS))
+    }
+
     /// Counts an exit. Returns a violation if the node has kept failing for as long as it may take
     /// to get ready, although all faults have ended. A recovery phase decides that by itself.
     fn crash_loop(&mut self, node: NodeId, is_failure: bool, why: &str) -> Option<Verdict> {
-        let (name, now, has_faults) = (self.name(node), kernel::now(), self.has_faults());
-        let machine = &mut self.machines[node.index()];
-        let stable_time = machine.stable_time.unwrap_or(STABLE_TIME);
-        if has_faults || !is_failure || now >= machine.started_at + stable_time {
+        let name = self.topology.name(node);
+        let has_faults = self.has_faults();
+        let machine = &mut self.topology[node];
+        let was_stable = machine.uptime() >= machine.stable_time.unwrap_or(STABLE_TIME);
+        if has_faults || !is_failure || was_stable {
             machine.crash_loop = None;
             return None;
         }
+
+        let now = kernel::now();
         let (since, count) = machine.crash_loop.get_or_insert((now, 0));
         *count += 1;
+
         let text = format!("{name} keeps exiting, {count} times since the faults ended: {why}");
-        let is_over = now - *since >= nanos(ready_timeout(&self.options))
-            && self.settings().watch_s.is_none();
+        let is_over = now - *since >= nanos(ready_timeout(&self.input.options))
+            && self.input.settings().watch_s.is_none();
         is_over.then(|| Verdict::violated("progress", "not ready", text))
     }
 
     /// Describes a call of `exit` or a fatal signal, with a program's last lines of output.
     fn describe_exit(&mut self, node: NodeId, status: Option<i32>) -> Exit {
         let how = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
-        let is_service =
-            self.options.client_kind.is_system() && self.machines[node.index()].container.is_some();
-        let hint = match (&self.machines[node.index()].code, status) {
-            _ if self.driven.supervised.contains_key(&node)
-                && !self.driven.never_succeed.contains(&node) =>
-            {
-                ""
-            }
-            (Some(Code::Program(_)), Some(0)) if is_service => {
-                " (a one-off task needs `job = true`)"
-            }
-            (Some(Code::Program(_)), Some(0)) => " (a program must stay in the foreground)",
-            _ => "",
+        let machine = &self.topology[node];
+        let may_succeed = machine.supervisor.as_ref().is_some_and(|policy| !policy.rejects_success);
+        let hint = if status != Some(0) || may_succeed || !machine.runs_program() {
+            ""
+        } else if self.input.is_system() && machine.container.is_some() {
+            " (a one-off task needs `job = true`)"
+        } else {
+            " (a program must stay in the foreground)"
         };
+
+        // As in a shell, a signal's number is added to 128.
         let (text, kind) = self.last_words(node, status.is_some_and(|status| status > 128));
         let status_and_kind = format!("{} {kind}", how.trim_start_matches("with "));
         Exit { status, text: format!("{how}{hint}{text}"), kind: status_and_kind.trim_end().into() }
@@ -269,14 +366,14 @@ impl State {
         match cause(&lines) {
             Some((_, error)) => (quote(&lines), gist(error)),
             None if is_signal => (quote(&lines), String::new()),
-            None => (quote(&control::last_output(self.machines[node.index()].id)), String::new()),
+            None => (quote(&control::last_output(self.topology[node].id)), String::new()),
         }
     }
 
     /// Returns what a node's process has printed just before its exit.
     fn last_lines(&mut self, node: NodeId) -> Vec<String> {
         self.catch_up();
-        let incarnation = self.machines[node.index()].incarnation;
+        let incarnation = self.topology[node].incarnation;
         let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
 
         let events = self.trace.events.iter().rev().take_while(|event| event.at >= since);
@@ -289,27 +386,14 @@ impl State {
 
     /// Returns the panic that has preceded a node's exit. Of a program's, that is the first: its
     /// `main` often panics too, when it learns that its task has.
-    fn cause_of_exit(&mut self, node: NodeId, is_program: bool) -> Option<Anomaly> {
-        if is_program {
+    fn cause_of_exit(&mut self, node: NodeId) -> Option<Anomaly> {
+        if self.topology[node].runs_program() {
             let panics = PrintedPanic::all_in(&self.last_lines(node));
-            return Some(panics.first()?.anomaly(&self.name(node)));
+            return Some(panics.first()?.anomaly(&self.topology.name(node)));
         }
 
         let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
-        self.panic_before_exit(node, since.max(self.machines[node.index()].started_at))
-    }
-
-    /// Returns whether a machine's program has failed, and has not worked since.
-    pub(in crate::execution) fn keeps_exiting(&self, node: NodeId) -> bool {
-        let machine = &self.machines[node.index()];
-        if self.is_gone(node) {
-            return false;
-        }
-
-        let is_restarting =
-            machine.life.iter().any(|life| matches!(life.status, Status::Restarting(_)));
-        is_restarting
-            || machine.has_failed
-                && (!machine.up || kernel::now() < machine.started_at + STABLE_TIME)
+        let since = since.max(self.topology[node].started_at);
+        panic_before_exit(&self.topology, &self.input.options, node, since)
     }
 }

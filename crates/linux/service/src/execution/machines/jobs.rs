@@ -39,7 +39,7 @@ impl SharedRun {
         let start = kernel::now();
         let output = self.exec_on(node, command, false).await?;
         if output.status.success() {
-            self.state().collector.respond(start, kernel::now());
+            self.state().findings.collector.respond(start, kernel::now());
         }
         Ok(output)
     }
@@ -51,13 +51,13 @@ impl SharedRun {
         is_quiet: bool,
     ) -> io::Result<Output> {
         let (machine, is_started) = {
-            let machine = &self.state().machines[node.index()];
+            let machine = &self.state().topology[node];
             (machine.id, machine.is_started())
         };
         if !is_started {
-            return Err(io::Error::other(format!("{} is down", self.state().name(node))));
+            return Err(io::Error::other(format!("{} is down", self.state().topology.name(node))));
         }
-        let program = self.state().program(node, command);
+        let program = self.state().topology[node].program(command);
         Ok(self.run_job(machine, &program, is_quiet).await)
     }
 
@@ -67,7 +67,7 @@ impl SharedRun {
         program: &Program,
         is_quiet: bool,
     ) -> Output {
-        self.state().collector.add(Fact::Program);
+        self.state().findings.add(Fact::Program);
         let job = match control::start_job(machine, program, is_quiet) {
             Ok(job) => job,
             Err(why) => return self.refuse(why).await,
@@ -85,7 +85,7 @@ impl SharedRun {
     pub(in crate::execution) async fn refuse<T>(&self, why: String) -> T {
         {
             let mut state = self.state();
-            state.is_refused |= state.wrong.is_none();
+            state.findings.note_refusal();
             state.found(Verdict::Unknown(why));
         }
         std::future::pending().await

@@ -2,14 +2,14 @@
 //!
 //! A machine runs a Rust closure, a program of the host, or a container.
 //!
-//! - `machine`: creates a node's machine, and starts its process
+//! - `machine`: starts a node's process
 //! - `executables`: unmodified executables as nodes
 //! - `containers`: the machines that run in container images
 //! - `stops`: planned stops, kills, and the end of a one-off task
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `exits`: the end of a node's process
 //! - `losses`: the machines that may stay down after damage to their disks
-//! - `restarts`: when a Rust test's node has recovered from its exits
+//! - `recovery`: waits until the machines have recovered from their faults
 //! - `dependencies`: the hint for a service that exits during another's outage
 //! - `jobs`: commands that run to their end
 //! - `setup`: disks that are prepared once for all cases
@@ -22,7 +22,7 @@ pub(super) mod jobs;
 mod losses;
 pub(super) mod machine;
 pub(super) mod readiness;
-mod restarts;
+mod recovery;
 pub(super) mod runtimes;
 pub(super) mod setup;
 pub(super) mod stops;

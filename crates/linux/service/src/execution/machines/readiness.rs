@@ -36,7 +36,7 @@ pub(in crate::execution) fn ready_timeout(options: &Options) -> Duration {
 impl SharedRun {
     /// Polls a condition until it is true.
     pub(in crate::execution) async fn poll(&self, is_done: impl Fn() -> bool) {
-        let slows_down = self.state().settings().follows(Rule::SlowingPolls);
+        let slows_down = self.state().input.follows(Rule::SlowingPolls);
         let mut waited = Duration::ZERO;
         while !is_done() {
             let interval =
@@ -47,7 +47,7 @@ impl SharedRun {
     }
 
     pub(crate) async fn await_port(&self, node: NodeId, port: u16) {
-        let machine = self.state().machines[node.index()].id;
+        let machine = self.state().topology[node].id;
         let listens =
             self.poll(|| control::listeners(machine).iter().any(|address| address.port() == port));
         let explain = || {
@@ -104,14 +104,14 @@ impl SharedRun {
         by: Watcher,
         limit: Duration,
     ) -> String {
-        let is_closure = matches!(self.state().machines[node.index()].code, Some(Code::Closure(_)));
+        let is_closure = matches!(self.state().topology[node].code, Some(Code::Closure(_)));
         assert!(
             !is_closure,
             "`wait_for_output` needs `machine.run`: in an in-process node, use a \
              mark"
         );
         control::watch_output();
-        self.state().script.awaits_output = true;
+        self.state().waiters.awaits_output = true;
         let prints = poll_fn(|cx| {
             let line = self.state().find_output(node, text, by);
             line.map_or_else(|| self.wait(cx), Poll::Ready)
@@ -125,7 +125,8 @@ impl SharedRun {
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        let own = self.state().health_times(node).map(HealthTimes::limit).unwrap_or_default();
+        let own =
+            self.state().topology[node].health_times().map(HealthTimes::limit).unwrap_or_default();
         self.await_within(ready_timeout(self.options()).max(own), node, ready, explain).await
     }
 
@@ -138,7 +139,7 @@ impl SharedRun {
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        let may_lose = self.state().allowance(node) > 0;
+        let may_lose = self.state().topology.allowance(node) > 0;
         let mut ready = pin!(ready);
         let mut ready = poll_fn(|cx| {
             if self.is_lost(node) {
@@ -147,67 +148,78 @@ impl SharedRun {
             let polled = ready.as_mut().poll(cx);
             if polled.is_pending() && may_lose { self.wait(cx) } else { polled }
         });
-        self.state().awaits_readiness += 1;
+
+        self.state().startup.begin_wait();
         // After a disk error, a server may take as long to exit as its successor does to start.
-        let mut may_exit = control::was_refused(self.state().machines[node.index()].id);
+        let mut may_exit = control::was_refused(self.state().topology[node].id);
         loop {
             let is_calm = {
                 let state = self.state();
-                if state.faults.healed && state.settings().watch_s.is_some() {
+                if state.faults.is_healed() && state.input.settings().watch_s.is_some() {
                     limit = limit.max(LIMIT);
                 }
-                state.case.is_none() || state.faults.healed || state.is_starting
+                state.input.is_first_run()
+                    || state.faults.is_healed()
+                    || state.startup.is_starting()
             };
             match timeout(limit, &mut ready).await {
                 Ok(value) => {
                     let mut state = self.state();
-                    state.awaits_readiness -= 1;
+                    state.startup.end_wait();
                     state.note_ready(node);
                     return value;
                 }
                 Err(_) if !is_calm || std::mem::take(&mut may_exit) => {}
-                Err(_) if self.state().stop_preemptions(node) => {}
+                Err(_) if self.state().topology[node].stop_preemptions() => {}
                 Err(_) => break,
             }
         }
-        {
-            let mut state = self.state();
-            let (name, machine) = (state.name(node), state.machines[node.index()].id);
-            let mut text = format!("{name} is not ready after {limit:?}: {}", explain());
-            if let lines @ [_, ..] = &control::last_output(machine)[..] {
-                let is_up = state.machines[node.index()].up && !state.keeps_exiting(node);
-                let status = if is_up { "is still running" } else { "keeps exiting" };
-                text += &format!("\n  {name} {status}{}", quote(lines));
-            }
-            if state.may_be_lost(node) {
-                state.awaits_readiness -= 1;
-                state.lose(node, text.trim_start_matches(&name).trim_start());
-                drop(state);
-                control::crash(machine);
-                return T::default();
-            }
-            text += &state.loss_hint(node);
-            if state.case.is_none() {
-                text += "\n  hint     check what it must do to be ready, or raise `startup_time`";
-            }
 
-            // A machine that never gets ready is a mistake in the test. One that does not recover,
-            // or a system's that has got ready in the first run, is a finding.
-            let is_system = self.options().client_kind.is_system();
-            let is_mistake = match is_system {
-                true => state.case.is_none() && state.is_starting,
-                false => state.case.is_none() || state.is_starting,
-            };
-            let verdict = match is_mistake {
-                true if is_system => Verdict::Unknown(
-                    text + "\n  If it needs longer, set `startup_time`. `ready` sets what to \
-                            wait for",
-                ),
-                true => Verdict::Unknown(text),
-                false => Verdict::violated("progress", "not ready", text),
-            };
-            state.found(verdict);
+        if self.give_up_on(node, &format!("is not ready after {limit:?}: {}", explain())) {
+            return T::default();
         }
         std::future::pending().await
+    }
+
+    /// Handles a machine that has not got ready. Returns `true` if `may_lose` lets the run go on
+    /// without it. `lack` completes a sentence about the machine.
+    fn give_up_on(&self, node: NodeId, lack: &str) -> bool {
+        let mut state = self.state();
+        let name = state.topology.name(node);
+        let machine = state.topology[node].id;
+
+        let mut why = lack.to_owned();
+        if let lines @ [_, ..] = &control::last_output(machine)[..] {
+            let is_up = state.topology[node].up && !state.topology.keeps_exiting(node);
+            let status = if is_up { "is still running" } else { "keeps exiting" };
+            why += &format!("\n  {name} {status}{}", quote(lines));
+        }
+
+        if state.topology.may_be_lost(node) {
+            state.startup.end_wait();
+            state.lose(node, &why);
+            drop(state);
+            control::crash(machine);
+            return true;
+        }
+
+        let is_first_run = state.input.is_first_run();
+        let mut text = format!("{name} {why}{}", state.loss_hint(node));
+        if is_first_run {
+            text += "\n  hint     check what it must do to be ready, or raise `startup_time`";
+        }
+
+        // A machine that never gets ready is a mistake in the test. One that does not recover, or a
+        // system's that has got ready in the first run, is a finding.
+        let is_starting = state.startup.is_starting();
+        let verdict = match state.input.is_system() {
+            true if is_first_run && is_starting => Verdict::Unknown(
+                text + "\n  If it needs longer, set `startup_time`. `ready` sets what to wait for",
+            ),
+            false if is_first_run || is_starting => Verdict::Unknown(text),
+            _ => Verdict::violated("progress", "not ready", text),
+        };
+        state.found(verdict);
+        false
     }
 }

@@ -39,7 +39,7 @@ impl SharedRun {
 
         let ended = runtime.block_on(poll_fn(|cx| {
             {
-                let own = &mut self.state().machines[node.index()].runtime;
+                let own = &mut self.state().topology[node].runtime;
                 if own.is_dismantled {
                     return Poll::Ready(None);
                 }
@@ -47,7 +47,7 @@ impl SharedRun {
             }
             main.as_mut().poll(cx).map(Some)
         }));
-        self.state().machines[node.index()].runtime.waker = None;
+        self.state().topology[node].runtime.waker = None;
         if let Some(result) = ended {
             return result;
         }

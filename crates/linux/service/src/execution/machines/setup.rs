@@ -4,9 +4,9 @@
 //! servers map one file with the images, so cases share their pages until they change one.
 
 use super::jobs::show;
+use crate::execution::state::input::Input;
 use crate::execution::state::{SharedRun, State};
 use checkers::Verdict;
-use explorer::engine::Disk;
 use explorer::output::describe_output;
 use kernel::{Image, control};
 use node::NodeId;
@@ -37,7 +37,7 @@ pub(super) struct RunningStep<'a> {
 
 impl Drop for RunningStep<'_> {
     fn drop(&mut self) {
-        self.shared.state().setups.running.remove(&self.node);
+        self.shared.state().startup.setups.running.remove(&self.node);
         kernel::offer_snapshot();
     }
 }
@@ -47,7 +47,7 @@ pub(in crate::execution) fn time_limit(run: Option<&SharedRun>, deadline: Durati
     let Some(state) = run.and_then(SharedRun::try_state) else { return deadline };
 
     // A deadline that adapts already grows as much, while the step makes progress.
-    if state.setups.running.is_empty() || state.options.adapts_deadline {
+    if state.startup.setups.running.is_empty() || state.input.options.adapts_deadline {
         return deadline;
     }
     deadline.saturating_mul(DEADLINES_PER_STEP)
@@ -58,8 +58,8 @@ pub(in crate::execution) fn explain_halt(run: Option<&SharedRun>, halt: &kernel:
     let Some(state) = run.and_then(SharedRun::try_state) else { return halt.to_string() };
 
     let mut parts = Vec::new();
-    for (node, step) in &state.setups.running {
-        parts.push(format!("{}: {step} has not ended", state.name(*node)));
+    for (node, step) in &state.startup.setups.running {
+        parts.push(format!("{}: {step} has not ended", state.topology.name(*node)));
     }
     parts.push(halt.to_string());
     parts.join("\n  ")
@@ -67,7 +67,7 @@ pub(in crate::execution) fn explain_halt(run: Option<&SharedRun>, halt: &kernel:
 
 /// Keeps the images that a run has made for all later runs.
 pub(in crate::execution) fn keep(state: &mut State) {
-    PREPARED.get_or_init(|| std::mem::take(&mut state.setups.images));
+    PREPARED.get_or_init(|| std::mem::take(&mut state.startup.setups.images));
 }
 
 /// Returns the names and the bytes of the images, for another process.
@@ -123,10 +123,11 @@ impl SharedRun {
         let output = self.exec_on(node, command, true).await;
         let (machine, name) = {
             let state = self.state();
-            (state.machines[node.index()].id, state.name(node))
+            (state.topology[node].id, state.topology.name(node))
         };
         if let Some(output) = output.ok().filter(|output| !output.status.success()) {
-            let (command, how) = (show(command), describe_output(&output));
+            let command = show(command);
+            let how = describe_output(&output);
             return self.refuse(format!("{name}: the setup {command} ends with {how}")).await;
         }
         self.end_step(machine, step, began);
@@ -134,7 +135,7 @@ impl SharedRun {
 
     /// Replaces the deadline with a step's [`time_limit`], until the result is dropped.
     pub(super) fn time_step(&self, node: NodeId, description: &str) -> RunningStep<'_> {
-        self.state().setups.running.insert(node, description.to_owned());
+        self.state().startup.setups.running.insert(node, description.to_owned());
 
         // Cases of earlier releases start from this disk too, and need the same bytes.
         control::use_old_timing();
@@ -149,19 +150,19 @@ impl SharedRun {
         // The command may have left a server running.
         control::crash(machine);
         let state = &mut self.state();
-        let before = state.setups.omitted.remove(&machine).unwrap_or_default();
-        let mut after = control::omitted_volumes(machine).into_iter();
-        if let Some((path, _)) = after.find(|volume| !before.contains(volume)) {
-            let name = state.column(machine).map(|node| state.name(node)).unwrap_or_default();
+        if let Some(path) = state.startup.setups.changed_volume(machine) {
+            let node = state.topology.column(machine);
+            let name = node.map(|node| state.topology.name(node)).unwrap_or_default();
             state.found(Verdict::Unknown(format!(
                 "{name}: its `setup` or `prepare` writes to {path}, which cases would not see, \
                  because other machines share that volume. Remove the step, or make the volume \
                  read-only for the others"
             )));
         }
-        let setups = &mut state.setups;
-        setups.time += kernel::now() - began.max(setups.until);
-        setups.until = kernel::now();
+
+        let setups = &mut state.startup.setups;
+        setups.add_time(began);
+
         // Cases start from a synced image, and so must the rest of this run.
         let image = control::image(machine);
         control::restore(machine, &image);
@@ -173,11 +174,12 @@ impl SharedRun {
         let Some(step) = state.begin_step(node) else { return };
         match control::import(directory) {
             Ok(image) => {
-                control::restore(state.machines[node.index()].id, &image);
-                state.setups.images.insert(step, image);
+                control::restore(state.topology[node].id, &image);
+                state.startup.setups.images.insert(step, image);
             }
             Err(error) => {
-                let why = format!("{}: cannot load {directory:?}: {error}", state.name(node));
+                let why =
+                    format!("{}: cannot load {directory:?}: {error}", state.topology.name(node));
                 state.found(Verdict::Unknown(why));
             }
         }
@@ -187,20 +189,20 @@ impl SharedRun {
 impl State {
     /// Restores the image of a machine's next step. If this run has to make it, returns its name.
     pub(in crate::execution) fn begin_step(&mut self, node: NodeId) -> Option<String> {
-        let (group, earlier) = (&self.names[node.index()], &self.names[..node.index()]);
         // A machine's display name depends on the size of its group, which differs between cases.
-        let member = earlier.iter().filter(|name| *name == group).count() + 1;
-        let machine = &mut self.machines[node.index()];
-        assert!(machine.code.is_none(), "{}: prepare its disk before it runs", group.0);
+        let member = self.topology.members(node).partition_point(|other| *other <= node);
+        let group = self.topology.group_name(node).to_owned();
+        let machine = &mut self.topology[node];
+        assert!(machine.code.is_none(), "{group}: prepare its disk before it runs");
+
         machine.setup_steps += 1;
-        let name = format!("the disk of {}-{member} after step {}", group.0, machine.setup_steps);
-        let name = self.variant_of(name);
-        let machine = &mut self.machines[node.index()];
+        let name = format!("the disk of {group}-{member} after step {}", machine.setup_steps);
+        let name = variant_of(&self.input, name);
         machine.last_step = Some(name.clone());
         match PREPARED.get().and_then(|images| images.get(&name)) {
             Some(image) => control::restore(machine.id, image),
-            None if self.case.is_none() => {
-                self.setups.omitted.insert(machine.id, control::omitted_volumes(machine.id));
+            None if self.input.is_first_run() => {
+                self.startup.setups.watch_volumes(machine.id);
                 return Some(name);
             }
             None => self.found(Verdict::Unknown(UNPREPARED.into())),
@@ -208,56 +210,28 @@ impl State {
         None
     }
 
-    /// Returns the name of the variant of a disk that has this case's values. A setting that
-    /// changes no disk has no variants.
-    fn variant_of(&self, mut disk: String) -> String {
-        let (Some(case), Some(images)) = (&self.case, PREPARED.get()) else { return disk };
-        if !self.settings().varies_disks {
-            return disk;
-        }
-
-        for setting in &self.varied {
-            let variant = setting.disk_name(&disk, setting.index_in(&case.nodes));
-            if images.contains_key(&variant) {
-                disk = variant;
-            }
-        }
-        disk
-    }
-
     /// Gives a machine the disk that its last step has left, or an empty one.
     pub(in crate::execution) fn restore_first_disk(&self, node: NodeId) {
-        let (machine, images) =
-            (&self.machines[node.index()], PREPARED.get().unwrap_or(&self.setups.images));
+        let machine = &self.topology[node];
+        let images = PREPARED.get().unwrap_or(&self.startup.setups.images);
         let image = machine.last_step.as_ref().and_then(|step| images.get(step));
         control::restore(machine.id, image.unwrap_or(&Image::default()));
     }
+}
 
-    /// Keeps the disk that is to be exported, if its time has come. `boot` is the node that is
-    /// about to start, or `None` at the end of the run.
-    pub(in crate::execution) fn keep_disk(&mut self, boot: Option<NodeId>) {
-        let Some((Disk { node, crash, .. }, image @ None)) = &mut self.export else { return };
-        let machine = &self.machines[node.index()];
-        let is_due = match crash {
-            None => boot.is_none(),
-            Some(nth) => {
-                *nth == machine.incarnation as usize
-                    && !machine.up
-                    && boot.is_none_or(|boot| boot == *node)
-            }
-        };
-        *image = is_due.then(|| control::image(machine.id));
+/// Returns the name of the variant of a disk that has this case's values. A setting that
+/// changes no disk has no variants.
+fn variant_of(input: &Input, mut disk: String) -> String {
+    let (Some(case), Some(images)) = (input.case(), PREPARED.get()) else { return disk };
+    if !input.settings().varies_disks {
+        return disk;
     }
 
-    /// Writes that disk to the host. Call this after the run.
-    pub(in crate::execution) fn export_disk(&self) -> Option<Result<(), String>> {
-        let (Disk { node, to, .. }, image) = self.export.as_ref()?;
-        let Some(image) = image else {
-            let machine = &self.machines[node.index()];
-            let crashes = machine.incarnation - u32::from(machine.up);
-            return Some(Err(format!("--crash: {} has only {crashes}", self.name(*node))));
-        };
-        let written = std::fs::create_dir_all(to).and_then(|()| image.export(to));
-        Some(written.map_err(|error| format!("{}: {error}", to.display())))
+    for setting in input.varied() {
+        let variant = setting.disk_name(&disk, setting.index_in(&case.nodes));
+        if images.contains_key(&variant) {
+            disk = variant;
+        }
     }
+    disk
 }

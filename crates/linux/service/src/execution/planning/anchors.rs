@@ -1,11 +1,13 @@
 //! Lets anchored faults, calls and preemptions happen once their events have.
+//!
+//! An *anchor* places one of those relative to an earlier fault or call, and perhaps to an event
+//! after that. So it keeps its place when shrinking changes the times. The kernel looks for such an
+//! event with a *cue*.
 
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
 use crate::execution::state::agenda::{Due, FIRST_CALL_STOP, FIRST_STOP};
-use crate::scenario::anchors::{
-    self, Anchor, Effect, Insight, Invocation, LONGEST_WAIT, Transmission,
-};
+use crate::scenario::anchors::{Anchor, Effect, Insight, Invocation, Transmission};
 use crate::scenario::faults;
 use checkers::Verdict;
 use explorer::Data;
@@ -16,15 +18,22 @@ use world::{Call, Edge, EventKind, Origin};
 impl State {
     /// Starts the anchors that count from a fault, or from the start or the end of a call.
     pub(in crate::execution) fn reach(&mut self, since: Origin, has_ended: bool) {
-        let is_new = self.anchored.reached.insert((since, has_ended));
-        let all = self.case.iter().filter(|_| is_new).flat_map(anchors::of);
-        let due = all.filter(|anchor| (anchor.since, anchor.has_ended) == (since, has_ended));
-        due.cloned().collect::<Vec<_>>().into_iter().for_each(|anchor| self.start_anchor(anchor));
+        if !self.agenda.reach(since, has_ended) {
+            return;
+        }
+
+        let is_due = |anchor: &&Anchor| anchor.since == since && anchor.has_ended == has_ended;
+        for anchor in Vec::from_iter(self.input.anchors().filter(is_due).cloned()) {
+            self.start_anchor(anchor);
+        }
     }
 
+    /// Schedules what an anchor places or, if it has an event, tells the kernel to look for that.
     fn start_anchor(&mut self, Anchor { places, delay, event, .. }: Anchor) {
-        let Some(case) = &self.case else { return };
-        let (now, delay) = (kernel::now(), nanos(delay));
+        let Some(case) = self.input.case() else { return };
+        let now = kernel::now();
+        let delay = nanos(delay);
+
         let (number, due) = match places {
             Some(Origin::Call(id)) => (FIRST_CALL_STOP + id as usize, Due::Release(id)),
             _ if self.faults.are_over() => return,
@@ -41,6 +50,7 @@ impl State {
             places.into_iter().for_each(|_| self.agenda.add(now.saturating_add(delay), due));
             return control::interrupt();
         };
+
         let is_fault = number < FIRST_CALL_STOP;
         let response = match places {
             None if event.edge == Edge::During => match event.awaits_close {
@@ -59,49 +69,40 @@ impl State {
             },
             _ => response,
         };
-        let (machine, label, nth) = (event.machine, event.does, event.nth);
-        control::arm_cue(Cue { machine, label, nth, response, is_fault });
-    }
-
-    /// Returns when a call stops waiting for its anchor, if it has one.
-    pub(in crate::execution) fn wait_limit(&self, call: &Call<Data>) -> Option<u64> {
-        anchors::find(self.case.as_ref()?, Origin::Call(call.id))?;
-        Some(nanos(call.at).saturating_add(nanos(LONGEST_WAIT)))
+        let cue =
+            Cue { machine: event.machine, label: event.does, nth: event.nth, response, is_fault };
+        control::arm_cue(cue);
     }
 
     /// Returns the time of a fault, unless an anchor or a system call places it.
     pub(in crate::execution) fn fault_time(&self, index: usize) -> Option<u64> {
         let part = Origin::Fault(self.faults.plan.fault(index).id);
-        let is_anchored = self.case.iter().any(|case| anchors::find(case, part).is_some());
+        let is_anchored = self.input.anchor(part).is_some();
         self.faults.plan.time(index).filter(|_| !is_anchored)
     }
 
     /// Returns whether a call is waiting for its anchor.
     pub(in crate::execution) fn is_held(&self, call: &Call<Data>) -> bool {
-        let (limit, call) = (self.wait_limit(call), call.id);
-        let anchor = self.case.as_ref().and_then(|case| anchors::find(case, Origin::Call(call)));
-        anchor.filter(|_| Some(kernel::now()) < limit).is_some_and(|Anchor { since, .. }| {
-            let is_canceled = matches!(since, Origin::Fault(_))
-                && self.faults.are_over()
-                && !self.anchored.reached.contains(&(*since, false));
-            !is_canceled && !self.anchored.released.contains(&call)
-        })
+        let Some(anchor) = self.input.anchor(Origin::Call(call.id)) else { return false };
+        let is_overdue = self.input.wait_limit(call).is_none_or(|limit| kernel::now() >= limit);
+        let is_canceled = matches!(anchor.since, Origin::Fault(_))
+            && self.faults.are_over()
+            && !self.agenda.has_begun(anchor.since);
+        !is_overdue && !is_canceled && !self.agenda.is_released(call.id)
     }
 
+    /// Ends a call's wait for its anchor.
     pub(in crate::execution) fn release(&mut self, call: u32) {
-        if self.anchored.released.insert(call) {
+        if self.agenda.release(call) {
             self.wake_anchored();
         }
     }
 
     /// Wakes each client whose next call has an anchor and is due.
     pub(in crate::execution) fn wake_anchored(&mut self) {
-        for client in 0..self.clients.count() {
-            let next =
-                self.clients.queues.next(client).filter(|call| nanos(call.at) <= kernel::now());
-            let anchor = next.zip(self.case.as_ref());
-            if anchor
-                .is_some_and(|(call, case)| anchors::find(case, Origin::Call(call.id)).is_some())
+        for client in 0..self.topology.client_count() {
+            let Some(call) = self.clients.queues.next(client) else { continue };
+            if nanos(call.at) <= kernel::now() && self.input.anchor(Origin::Call(call.id)).is_some()
             {
                 self.clients.queues.wake(client);
             }
@@ -110,7 +111,7 @@ impl State {
 
     /// Returns what the run tells about its case. Call this after the run.
     pub(in crate::execution) fn insight(
-        &mut self,
+        &self,
         effects: Vec<kernel::Effect>,
         verdict: &Verdict,
     ) -> Insight {
@@ -120,12 +121,14 @@ impl State {
                 effect;
             let fault = stop.filter(|index| *index < plan.len()).map(|index| plan.fault(index).id);
             let sent = sent.and_then(|(peer, stream)| {
-                Some(Transmission { to: self.column(peer)?, stream, is_answerable })
+                Some(Transmission { to: self.topology.column(peer)?, stream, is_answerable })
             });
-            Some(Effect { at, node: self.column(machine)?, thread, label, fault, sent, epoch })
+            let node = self.topology.column(machine)?;
+            Some(Effect { at, node, thread, label, fault, sent, epoch })
         };
         let effects = effects.into_iter().filter_map(convert).collect();
-        let taken = std::mem::take(&mut self.clients.queues.taken);
+
+        let taken = self.clients.queues.taken().clone();
         let invoked =
             self.trace.events.iter().filter_map(|event| match (event.what, event.origin?) {
                 (EventKind::Invoke, Origin::Call(id)) => {
@@ -133,9 +136,10 @@ impl State {
                 }
                 _ => None,
             });
-        let (invoked, cited) = (invoked.collect(), self.cited_calls(verdict));
-        let (setup_end, repeatable) =
-            (self.driven.setup_end.unwrap_or(0), self.driven.repeatable.clone());
+        let invoked = invoked.collect();
+        let cited = self.cited_calls(verdict);
+        let setup_end = self.driven.setup_end.unwrap_or(0);
+        let repeatable = self.driven.repeatable.clone();
         Insight { effects, cited, taken, invoked, setup_end, repeatable, ..Insight::default() }
     }
 }

@@ -8,19 +8,20 @@
 //! [`Start`]: crate::scenario::config::Start
 
 use crate::execution::state::agenda::{CALL_RANKS, Due, FAULT_RANKS};
-use crate::execution::state::order::{Draft, Order, SharedOrder};
+use crate::execution::state::faults::Branch;
+use crate::execution::state::order::{Binding, Draft, Order, SharedOrder};
 use crate::execution::state::{SharedRun, State};
 use crate::job::Job;
-use crate::protocol::{Attempt, Course, Patience, Snapshots};
+use crate::options::Options;
+use crate::protocol::{Course, Snapshots};
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, faults, scenes, starts, sweep};
-use history::requests::Serial;
 use kernel::control;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use world::parts::{Act, Links, nanos};
-use world::{Fault, Faults, Origin, Place};
+use world::{Fault, Origin, Place};
 
 impl Order {
     pub(in crate::execution) fn new(mut job: Job) -> Self {
@@ -35,17 +36,25 @@ impl Order {
         };
         Self { job, draft }
     }
-
-    /// Returns the number of operations of each client program, which is at most `most`.
-    fn quotas(&self, most: u16) -> Vec<u16> {
-        let case = &self.job.case;
-        let count = |client| case.calls.iter().filter(|call| call.client == client).count() as u16;
-        let quota = |client| if self.draft.is_some() { most } else { count(client).min(most) };
-        (0..case.clients.count).map(quota).collect()
-    }
 }
 
 impl SharedRun {
+    /// Creates a run, and schedules what may happen from its first moment on.
+    pub(in crate::execution) fn new(case: Option<&ServiceCase>, options: Options) -> Self {
+        let mut state = State::new(case, options);
+        state.set_disks();
+        if state.input.settings().name_server {
+            control::start_name_server();
+        }
+
+        match state.startup.is_starting() {
+            true => state.plan_faults(starts::is_wrong_clock),
+            false => state.plan_all(|_| true),
+        }
+        state.plan_calls();
+        Self::of(state)
+    }
+
     /// Creates the run of an order.
     pub(in crate::execution) fn of_order(order: &SharedOrder) -> Self {
         let locked = order.lock();
@@ -53,7 +62,7 @@ impl SharedRun {
         let prefix = starts::prefix(case);
         let shared = Self::new(Some(prefix.as_ref().unwrap_or(case)), *options);
         let mut state = shared.state();
-        (state.binding.order, state.binding.is_pending) = (Some(order.clone()), prefix.is_some());
+        state.binding = Binding::new(order.clone(), prefix.is_some());
         if prefix.is_none() {
             state.set_course(&locked);
         }
@@ -63,7 +72,7 @@ impl SharedRun {
 
     /// Waits until the clients of a shared start are due. Returns whether the run has one.
     pub(in crate::execution) async fn await_clients(&self) -> bool {
-        let Some(start) = self.state().case.as_ref().and_then(starts::of) else { return false };
+        let Some(start) = self.state().input.case().and_then(starts::of) else { return false };
         let at = Duration::from_micros(start.clients_at_us.into());
         tokio::time::sleep(at.saturating_sub(Duration::from_nanos(kernel::now()))).await;
         true
@@ -81,8 +90,8 @@ impl SharedRun {
     /// the run's first offer.
     pub(in crate::execution) fn offer_before_clients(&self) {
         let state = self.state();
-        let wanted = state.binding.order.as_ref().and_then(|order| order.lock().job.snapshots);
-        let is_pending = state.binding.is_pending;
+        let wanted = state.binding.snapshots();
+        let is_pending = state.binding.is_pending();
         drop(state);
         let is_early = matches!(wanted, Some(Snapshots::Until(end)) if kernel::now() < end);
         if is_early || is_pending && wanted.is_some() {
@@ -92,85 +101,26 @@ impl SharedRun {
 }
 
 impl State {
+    /// Takes over how an order departs from its case: by a scheduler, or by a branch.
     fn set_course(&mut self, Order { job, draft }: &Order) {
         self.binding.draft.clone_from(draft);
-        self.faults.branch =
-            if let Course::Branched(at, seed) = job.course { Some((at, seed)) } else { None };
-        if let Some((at, _)) = self.faults.branch {
+        self.faults.branch = None;
+        if let Course::Branched(at, seed) = job.course {
+            self.faults.branch = Some(Branch { at, seed });
             self.agenda.add(at, Due::Wake);
         }
     }
 
-    /// Returns the number of operations of each client program, which is at most `most`.
-    pub(in crate::execution) fn tell_quotas(&mut self, most: u16) -> Vec<u16> {
-        let quotas =
-            self.binding.order.iter().flat_map(|order| order.lock().quotas(most)).collect();
-        self.binding.quotas.insert((most, quotas)).1.clone()
-    }
-
-    /// Returns the name of the write whose scene the case is in.
-    pub(in crate::execution) fn tell_scene(&mut self) -> Option<String> {
-        let scene = scenes::scene_of(&self.binding.order.as_ref()?.lock().job.case)?.to_owned();
-        Some(self.binding.scene.insert(scene).clone())
-    }
-
-    fn attempt(&self) -> Attempt {
-        self.binding
-            .order
-            .as_ref()
-            .map(|order| order.lock().job.attempt.clone())
-            .unwrap_or_default()
-    }
-
-    /// Returns [`Attempt::omitted`].
-    pub(in crate::execution) fn omitted(&mut self) -> Faults {
-        let omitted = self.attempt().omitted;
-        *self.binding.omitted.insert(omitted)
-    }
-
-    /// Returns [`Attempt::serial`]. Only a snapshot from before the binding serves such a run.
-    pub(in crate::execution) fn serial(&self) -> Option<Serial> {
-        self.attempt().serial
-    }
-
-    pub(in crate::execution) fn patience(&mut self) -> Patience {
-        let patience = self.attempt().patience;
-        self.binding.patience.insert(patience).clone()
-    }
-
-    /// Returns [`Attempt::error_shapes`].
-    pub(in crate::execution) fn error_shapes(&mut self) -> Vec<u64> {
-        let shapes = self.attempt().error_shapes;
-        self.binding.error_shapes.insert(shapes).clone()
-    }
-
-    /// Returns [`Attempt::has_late_clients`].
-    pub(in crate::execution) fn has_late_clients(&mut self) -> bool {
-        let is_late = self.attempt().has_late_clients;
-        *self.binding.has_late_clients.insert(is_late)
-    }
-
-    /// Returns [`Attempt::only_starts`].
-    pub(in crate::execution) fn only_starts(&self) -> bool {
-        self.attempt().only_starts
-    }
-
-    /// Returns whether the start is over, so that the case is bound or is about to be.
-    pub(in crate::execution) fn has_loaded(&self) -> bool {
-        self.binding.has_loaded
-    }
-
+    /// Replaces the shared start with the whole case, and schedules that.
     fn bind(&mut self) {
-        let Some(mut order) = self.binding.order.as_ref().map(|order| order.lock().clone()) else {
-            return;
-        };
+        let Some(mut order) = self.binding.bind() else { return };
         scenes::wait_for_replay(&mut order.job.case, Duration::from_nanos(kernel::now()));
         let case = &order.job.case;
         control::reseed(case.seed.0);
         control::set_conditions(case.network.clone(), case.sync);
-        self.faults.links =
-            Links::new(&case.network, 0, self.machines.len() + self.clients.machines.len());
-        (self.binding.is_pending, self.is_starting) = (false, false);
+        self.faults.links = Links::new(&case.network, 0, self.topology.kernel_ids().count());
+        self.startup.end();
+
         self.take_over(&order, None);
         self.set_disks();
         self.set_schedules();
@@ -181,59 +131,49 @@ impl State {
 
     /// Gives a run that has ended during its shared start the case that it was meant for.
     pub(in crate::execution) fn bind_for_report(&mut self) {
-        if let Some(order) = self.binding.order.clone().filter(|_| self.binding.is_pending) {
+        if let Some(order) = self.binding.pending_order() {
             self.take_over(&order.lock(), None);
         }
     }
 
     /// Returns whether a cold run of this order would be in this state at the time `now`.
     pub(in crate::execution) fn fits(&self, order: &Order, now: u64) -> bool {
-        let (Some(old), new) = (&self.case, &order.job.case) else { return false };
-        if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
+        let Some(old) = self.input.case() else { return false };
+        let new = &order.job.case;
+        if !self.binding.agrees_with(order) {
             return false;
         }
-        let Attempt { omitted, patience, serial, error_shapes, has_late_clients, only_starts: _ } =
-            &order.job.attempt;
-        if self.binding.omitted.is_some_and(|told| told != *omitted)
-            || self.binding.patience.as_ref().is_some_and(|told| told != patience)
-            || self.binding.error_shapes.as_ref().is_some_and(|told| told != error_shapes)
-            || self.binding.has_late_clients.is_some_and(|told| told != *has_late_clients)
-        {
-            return false;
-        }
-        if self.binding.scene.as_deref().is_some_and(|told| scenes::scene_of(new) != Some(told)) {
-            return false;
-        }
-        if self.binding.is_pending {
+        if self.binding.is_pending() {
             return starts::prefix(new).as_ref() == Some(old);
         }
         let is_on_course = match order.job.course {
-            Course::Planned => serial.is_none(),
+            Course::Planned => order.job.attempt.serial.is_none(),
             Course::Branched(at, _) => at > now,
             Course::Scheduled(..) => false,
         };
         if starts::of(old).is_none() {
-            return is_on_course && !self.faults.has_branched && old == new;
+            return is_on_course && !self.faults.has_branched() && old == new;
         }
         let settings = |case| starts::settings(case, self.binding.has_lost_power);
         let taken = self.taken_calls();
         // A deadline that was extended depends on the last call. A client without exact calls exits
         // as soon as it has no more.
-        let has_looked_ahead = now >= nanos(old.end_at) || !self.has_exact_calls();
+        let has_looked_ahead = now >= nanos(old.end_at) || !self.input.settings().exact_calls;
         is_on_course
             && !has_looked_ahead
-            && !self.faults.has_branched
+            && !self.faults.has_branched()
             && settings(old) == settings(new)
             && self.has_same_past_faults(old, new, &taken, now)
             && self.has_same_past_calls(old, new, &taken, now)
-            && (!self.faults.healed
-                || recovery_time(old, &self.options) == recovery_time(new, &self.options))
+            && (!self.faults.is_healed()
+                || recovery_time(old, &self.input.options)
+                    == recovery_time(new, &self.input.options))
     }
 
     /// Returns the ids of the calls that clients have taken.
     fn taken_calls(&self) -> BTreeSet<u32> {
         let queued: BTreeSet<u32> = self.clients.queues.queued().map(|call| call.id).collect();
-        let all = self.case.iter().flat_map(|case| &case.calls).map(|call| call.id);
+        let all = self.input.calls().iter().map(|call| call.id);
         all.filter(|id| !queued.contains(id)).collect()
     }
 
@@ -304,14 +244,14 @@ impl State {
             calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
         };
         // The clients are dismissed as soon as no call is left.
-        let goes_on = |case: &ServiceCase| case.calls.len() > self.clients.queues.ends.len();
+        let goes_on = |case: &ServiceCase| case.calls.len() > self.clients.queues.ended_count();
         goes_on(old) == goes_on(new) && past(old) == past(new)
     }
 
     /// Continues with an order that [`fits`](Self::fits). Returns the time of the next action, if
     /// that may have changed. This makes no call of the simulation.
     pub(in crate::execution) fn rebind(&mut self, order: &Order, now: u64) -> Option<u64> {
-        if self.binding.is_pending {
+        if self.binding.is_pending() {
             return None;
         }
         self.agenda.cancel(|due| matches!(due, Due::Wake));
@@ -324,16 +264,18 @@ impl State {
 
     /// Replaces the case, and schedules its faults and calls: all, or those `after` a time.
     fn take_over(&mut self, order: &Order, after: Option<u64>) {
-        let (case, taken) = (&order.job.case, self.taken_calls());
+        let case = &order.job.case;
+        let taken = self.taken_calls();
         self.faults.plan.revise(&case.faults, &mut self.faults.origins);
         self.clients.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
-        self.case = Some(case.clone());
+        self.input.replace_case(case.clone());
+
         let faults = (0..case.faults.len()).filter_map(|index| {
             let key = (self.fault_time(index)?, FAULT_RANKS + index as u64);
             Some((key, Due::Act(Act::Strike(index))))
         });
         let calls = (CALL_RANKS..).zip(&case.calls).flat_map(|(rank, call)| {
-            let times = [nanos(call.at)].into_iter().chain(self.wait_limit(call));
+            let times = [nanos(call.at)].into_iter().chain(self.input.wait_limit(call));
             times.map(move |at| ((at, rank), Due::Call(call.client)))
         });
         let actions: Vec<_> = faults.chain(calls).collect();

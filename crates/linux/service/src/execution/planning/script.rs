@@ -4,14 +4,13 @@
 use crate::evidence::Fact;
 use crate::execution::calls::attempts::Attempts;
 use crate::execution::calls::clients::NO_ANSWER;
-use crate::execution::state::machine::{Machine, Watcher};
+use crate::execution::state::machine::{Machine, Scripted, Watcher};
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::timing::CALL_TIMEOUT;
 use crate::workload::{Answered, Failure, LinkAction, MachineAction, Workload};
 use explorer::Data;
 use kernel::{Loss, control};
 use node::NodeId;
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 use world::parts::{Cluster as _, OriginId, nanos};
@@ -30,22 +29,23 @@ impl Drop for OpenCall<'_> {
     fn drop(&mut self) {
         let result = self.result.take().unwrap_or_else(|| Err(Failure::Info(NO_ANSWER.into())));
         let next = self.shared.end(self.call, self.process, self.number, result);
-        self.shared.state().script.idle.push(next);
+        self.shared.state().clients.release_process(next);
     }
 }
 
 impl SharedRun {
     pub(crate) fn declare_script(&self, workload: Workload) {
         let mut state = self.state();
-        state.assert_not_solo();
-        let is_first = state.script.workload.is_none() && state.clients.workload.is_none();
+        state.topology.assert_not_solo();
+        let is_first = !state.clients.are_declared();
         assert!(is_first, "call `script` once, and run generated calls with its `clients`");
         state.catch_up();
-        state.script.workload = Some(workload);
+        state.clients.script = Some(workload);
+        state.topology.add_script();
     }
 
     pub(crate) fn assert_no_script(&self) {
-        let has_script = self.state().script.workload.is_some();
+        let has_script = self.state().clients.script.is_some();
         assert!(!has_script, "a test with a script runs its clients with `script.clients(…)`");
     }
 
@@ -53,11 +53,12 @@ impl SharedRun {
     pub(crate) async fn call<T>(&self, to: NodeId, op: Data, read: impl Fn(&Answered) -> T) -> T {
         let (call, process, workload, give_up) = {
             let state = &mut *self.state();
-            let (id, client) = (state.script.take_id(), state.clients.count());
-            let process = state.script.idle.pop().unwrap_or_else(|| state.clients.new_process());
-            let give_up = state.case.as_ref().map(|case| case.clients.give_up);
-            let give_up = give_up.or(state.options.call_timeout).unwrap_or(CALL_TIMEOUT);
-            let workload = state.script.workload.clone().expect("a script has declared it");
+            let id = state.clients.take_id();
+            let client = state.topology.client_count();
+            let process = state.clients.take_process();
+            let give_up = state.input.case().map(|case| case.clients.give_up);
+            let give_up = give_up.or(state.input.options.call_timeout).unwrap_or(CALL_TIMEOUT);
+            let workload = state.clients.script.clone().expect("a script has declared it");
             (Call { id, at: Duration::ZERO, client, to, op }, process, workload, give_up)
         };
         let number = self.begin(&call, process, &workload);
@@ -70,7 +71,7 @@ impl SharedRun {
         self.state().act_on_machine(node, action);
         self.perform_deferred();
         if let MachineAction::Restart | MachineAction::Wipe = action {
-            self.state().machines[node.index()].scripted.is_stopped = false;
+            self.state().topology[node].scripted.is_stopped = false;
             self.boot(node);
             self.state().notify();
         }
@@ -78,15 +79,16 @@ impl SharedRun {
 
     pub(crate) fn set_latency(&self, link: Option<(NodeId, NodeId)>, latency: Duration) {
         let state = self.state();
-        let link = link.map(|(from, to)| (state.kernel_id(from), state.kernel_id(to)));
+        let link =
+            link.map(|(from, to)| (state.topology.kernel_id(from), state.topology.kernel_id(to)));
         control::set_latency(link, nanos(latency));
     }
 
     /// Acts on the links between `node` and `peer`, or else all other nodes.
     pub(crate) fn act_on_links(&self, node: NodeId, peer: Option<NodeId>, action: LinkAction) {
         let state = &mut *self.state();
-        let others = peer.map_or("the other nodes".to_owned(), |peer| state.name(peer));
-        let name = state.name(node);
+        let others = peer.map_or("the other nodes".to_owned(), |peer| state.topology.name(peer));
+        let name = state.topology.name(node);
         let (what, text) = match action {
             LinkAction::Cut => (EventKind::Fault, format!("{name} partitioned from {others}")),
             LinkAction::CutOneWay => {
@@ -103,14 +105,15 @@ impl SharedRun {
             let kind = if action == LinkAction::Hold { FaultKind::Delay } else { FaultKind::Cut };
             state.note_injection(kind, &[], true);
         }
-        let all = (0..state.machines.len() as u16).map(NodeId);
+
         // Clients still reach an isolated node. But a lone server has only the test to lose.
-        let spared = state.solo.tester.filter(|_| action == LinkAction::Cut && state.has_peers());
+        let spares_tester = action == LinkAction::Cut && state.topology.has_peers();
+        let spared = state.topology.tester().filter(|_| spares_tester);
         let is_meant = |other| peer.map_or(Some(other) != spared, |peer| peer == other);
-        for other in all.filter(|other| *other != node && is_meant(*other)) {
-            state.act_on_link((node, other), action);
+        for other in state.topology.nodes().filter(|other| *other != node && is_meant(*other)) {
+            state.act_on_link(node, other, action);
             if action != LinkAction::CutOneWay {
-                state.act_on_link((other, node), action);
+                state.act_on_link(other, node, action);
             }
         }
         state.set_links();
@@ -119,40 +122,37 @@ impl SharedRun {
     /// Undoes what the script has done to the machines and links.
     pub(in crate::execution) fn end_scripted_faults(&self) {
         control::disarm_scripted();
-        let nodes = (0..self.state().machines.len() as u16).map(NodeId);
+        let nodes = self.state().topology.nodes();
         for node in nodes {
             self.restore_name(node);
             self.state().end_stalls(node, true);
-            let (is_stopped, is_paused, is_cut, is_held) = {
-                let state = self.state();
-                let (machine, script) = (&state.machines[node.index()].scripted, &state.script);
-                let has = |links: &BTreeSet<_>| links.iter().any(|(from, _)| *from == node);
-                (machine.is_stopped, machine.is_paused, has(&script.cuts), has(&script.held))
-            };
-            let links = [(is_cut, LinkAction::Repair), (is_held, LinkAction::Release)];
-            for (_, action) in links.into_iter().filter(|(is_due, _)| *is_due) {
+
+            let Scripted { is_stopped, is_paused, .. } = self.state().topology[node].scripted;
+            let repairs = self.state().faults.scripted.repairs(node);
+            for action in repairs {
                 self.act_on_links(node, None, action);
             }
-            let own = [(is_paused, MachineAction::Resume), (is_stopped, MachineAction::Restart)];
-            for (_, action) in own.into_iter().filter(|(is_due, _)| *is_due) {
-                self.act_on_machine(node, action);
+            if is_paused {
+                self.act_on_machine(node, MachineAction::Resume);
+            }
+            if is_stopped {
+                self.act_on_machine(node, MachineAction::Restart);
             }
         }
     }
 
     /// Starts to look for a mark, and returns the future that waits for it.
     pub(crate) fn await_mark(&self, node: NodeId, label: &str) -> impl Future<Output = ()> + use<> {
-        let (shared, marks) = (self.clone(), &mut self.state().script.marks);
-        let index = marks.len();
-        marks.push(Some((node, label.to_owned())));
-        async move { shared.until(|state| state.script.marks[index].is_none()).await }
+        let wait = self.state().waiters.await_mark(node, label);
+        let shared = self.clone();
+        async move { shared.until(|state| state.waiters.has_reached(wait)).await }
     }
 }
 
 impl State {
     pub(in crate::execution) fn note_scripted_fault(&mut self) {
-        self.collector.add(Fact::ScriptedFault);
-        self.script.outlasts_heal |= self.faults.healed;
+        self.findings.add(Fact::ScriptedFault);
+        self.faults.scripted.outlasts_heal |= self.faults.is_healed();
     }
 
     pub(in crate::execution) fn note_scripted(
@@ -164,15 +164,18 @@ impl State {
         if what == EventKind::Fault {
             self.note_scripted_fault();
         }
-        let origin = Origin::Fault(self.script.take_id());
+        let origin = Origin::Fault(self.clients.take_id());
         self.note(what, node, Some(origin), &text, || text.clone());
         self.faults.origins.add(origin)
     }
 
     fn act_on_machine(&mut self, node: NodeId, action: MachineAction) {
-        assert!(!self.is_tester(node), "the test runs on `trial.client()`, and cannot stop it");
+        assert!(
+            self.topology.tester() != Some(node),
+            "the test runs on `trial.client()`, and cannot stop it"
+        );
         let is_up = self.is_up(node);
-        let machine = &mut self.machines[node.index()];
+        let machine = &mut self.topology[node];
         machine.damage.needs_wipe |= action == MachineAction::Wipe;
         machine.damage.is_destroyed |= action == MachineAction::Wipe;
 
@@ -197,14 +200,15 @@ impl State {
         if is_up && action == MachineAction::Pause {
             self.note_injection(FaultKind::Pause, &[], true);
         }
-        let machine = &mut self.machines[node.index()];
+        let machine = &mut self.topology[node];
         if let MachineAction::Pause | MachineAction::Resume = action {
             machine.scripted.is_paused = is_up && action == MachineAction::Pause;
             control::pause(machine.id, machine.scripted.is_paused || machine.host.paused.is_some());
             return machine.allow_startup();
         }
-        (machine.scripted.is_stopped, machine.host.paused, machine.host.boot) =
-            (true, None, origin);
+        machine.scripted.is_stopped = true;
+        machine.host.paused = None;
+        machine.host.boot = origin;
         machine.host.token += 1;
         machine.power = (action == MachineAction::CutPower).then_some(Loss::Part);
         if is_up || machine.power.is_some() {
@@ -215,39 +219,23 @@ impl State {
         }
     }
 
-    fn act_on_link(&mut self, link: (NodeId, NodeId), action: LinkAction) {
-        match action {
-            LinkAction::Cut | LinkAction::CutOneWay => self.script.cuts.insert(link),
-            LinkAction::Repair => self.script.cuts.remove(&link),
-            LinkAction::Hold => self.script.held.insert(link),
-            LinkAction::Release => self.script.held.remove(&link),
-        };
-        let is_held = self.script.held.contains(&link);
-        control::hold(self.kernel_id(link.0), self.kernel_id(link.1), is_held);
-        self.machines[link.0.index()].allow_startup();
+    fn act_on_link(&mut self, from: NodeId, to: NodeId, action: LinkAction) {
+        self.faults.scripted.apply(from, to, action);
+        let is_held = self.faults.scripted.is_held(from, to);
+        control::hold(self.topology.kernel_id(from), self.topology.kernel_id(to), is_held);
+        self.topology[from].allow_startup();
     }
 
     /// Returns whether a generated or a scripted fault may still be in progress.
     pub(in crate::execution) fn has_faults(&self) -> bool {
         let is_hit = |machine: &Machine| {
-            let is_stalled = machine.stalls.keys().any(|id| self.service.started[id].is_scripted);
+            let is_stalled =
+                machine.stalls.keys().any(|id| self.faults.service.started()[id].is_scripted);
             machine.scripted.is_stopped || machine.scripted.is_paused || is_stalled
         };
-        !self.faults.healed
-            || !self.script.cuts.is_empty()
-            || !self.script.held.is_empty()
-            || self.machines.iter().any(is_hit)
-    }
-
-    /// Returns whether the body has been waiting for this mark, and wakes it if so.
-    pub(in crate::execution) fn reach_mark(&mut self, node: NodeId, label: &str) -> bool {
-        let is_reached = |mark: &mut (NodeId, String)| mark.0 == node && mark.1 == label;
-        let reached =
-            self.script.marks.iter_mut().filter_map(|mark| mark.take_if(is_reached)).count() > 0;
-        if reached {
-            self.notify();
-        }
-        reached
+        !self.faults.is_healed()
+            || self.faults.scripted.affects_links()
+            || self.topology.machines().any(is_hit)
     }
 
     /// Returns the next line of a node's output that contains `text`, and skips those before it.
@@ -258,7 +246,7 @@ impl State {
         by: Watcher,
     ) -> Option<String> {
         self.catch_up();
-        let from = self.machines[node.index()].scripted.output_from[by as usize];
+        let from = self.topology[node].scripted.output_from[by as usize];
         let mut events = self.trace.events.iter().enumerate().skip(from);
         let found = events
             .find(|(_, event)| event.node == node && event.is_log() && event.text.contains(text));
@@ -269,7 +257,7 @@ impl State {
             }
             None => (self.trace.events.len(), None),
         };
-        self.machines[node.index()].scripted.output_from[by as usize] = next;
+        self.topology[node].scripted.output_from[by as usize] = next;
         line
     }
 }

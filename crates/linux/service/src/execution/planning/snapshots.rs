@@ -22,7 +22,7 @@ pub(in crate::execution) fn serve(
     let Some(shared) = SharedRun::current() else { return Ok(()) };
     // A thread may be waiting while it holds the lock.
     let Some(mut state) = shared.try_state() else { return Ok(()) };
-    let is_start = state.binding.is_pending;
+    let is_start = state.binding.is_pending();
     let is_prepared = paused.prepare();
     if is_prepared.as_ref().is_ok_and(|is_prepared| *is_prepared) {
         let now = paused.now();
@@ -37,7 +37,7 @@ pub(in crate::execution) fn serve(
         state.rebind(&order.lock(), now).into_iter().for_each(|at| paused.move_next_stop(at));
         order.lock().job.deadline.into_iter().for_each(|time| paused.set_deadline(time));
     }
-    let knows_case = !is_start || state.has_loaded();
+    let knows_case = !is_start || state.binding.has_loaded;
     paused.offer_until(match order.lock().job.snapshots {
         Some(Snapshots::Until(time)) if is_prepared.is_ok() && knows_case => time,
         _ => 0,

@@ -9,6 +9,7 @@ use super::sample::Sample;
 use super::style::Aim;
 use super::{Scheduler, odds};
 use crate::execution::state::State;
+use crate::execution::state::clients::CallEnd;
 use crate::kinds::pick;
 use crate::scenario::roles::{ADMIN_TIMEOUT, CallRole as Role};
 use node::NodeId;
@@ -72,10 +73,10 @@ impl Scheduler {
 
     /// Waits for a command. Unlike an operation's, its result says nothing about who leads.
     async fn await_admin(&mut self, role: Role, call: AddedCall) {
-        let end = |state: &State| state.clients.queues.ends.get(&call.id).copied();
+        let end = |state: &State| state.clients.queues.end_of(call.id);
         self.until(nanos(ADMIN_TIMEOUT), |state| end(state).is_some()).await;
 
-        if let Some((ended_at, true)) = end(&self.shared.state()) {
+        if let Some(CallEnd { at: ended_at, is_answered: true }) = end(&self.shared.state()) {
             let sample = Sample { to: call.to, begun_at: call.at, took: ended_at - call.at };
             self.admin_samples.insert(role, sample);
         }

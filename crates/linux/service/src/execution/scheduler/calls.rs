@@ -3,6 +3,7 @@
 use super::sample::Sample;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::State;
+use crate::execution::state::clients::CallEnd;
 use crate::execution::state::trace::Transfer;
 use crate::scenario::roles::CallRole as Role;
 use node::NodeId;
@@ -28,7 +29,7 @@ pub(super) struct AddedCall {
 
 impl Scheduler {
     pub(super) fn is_free(&self, state: &State, client: usize) -> bool {
-        self.latest[client].is_none_or(|call| state.clients.queues.ends.contains_key(&call))
+        self.latest[client].is_none_or(|call| state.clients.queues.has_ended(call))
     }
 
     /// Returns how long an update usually takes.
@@ -43,7 +44,7 @@ impl Scheduler {
             return None;
         }
         let reaches = |state: &State, client: usize| {
-            let client = state.client(client as u16);
+            let client = state.topology.client(client as u16);
             state.is_connected(client, to) && state.is_connected(to, client)
         };
         let mut clients: Vec<usize> = (0..self.latest.len()).collect();
@@ -95,7 +96,7 @@ impl Scheduler {
     }
 
     fn missing_calls(&self, client: usize) -> Option<u16> {
-        self.draft.missing_calls(self.shared.state().case.as_ref()?, client as u16)
+        self.draft.missing_calls(self.shared.state().input.case()?, client as u16)
     }
 
     /// Gives client programs the rest of their calls.
@@ -109,17 +110,19 @@ impl Scheduler {
 
     async fn add_call(&mut self, role: Role, client: usize, to: NodeId) -> Option<AddedCall> {
         let index = self.take_operation(role)?;
-        let (op, at) = (self.draft.ops[index].clone(), self.soon());
+        let op = self.draft.ops[index].clone();
+        let at = self.soon();
         let add = |state: &mut State| {
-            let id = state.decisions.chosen_ops.len() as u32;
+            let id = state.input.decisions.chosen_ops.len() as u32;
             let call = Call { id, at, client: client as u16, to, op };
-            state.decisions.chosen_ops.push(index);
-            state.case.iter_mut().for_each(|case| case.calls.push(call.clone()));
+            state.input.decisions.chosen_ops.push(index);
+            state.input.scheduled_case_mut().calls.push(call.clone());
             state.plan_call(call);
-            AddedCall { id, client: state.client(client as u16), to, role, at: nanos(at) }
+            AddedCall { id, client: state.topology.client(client as u16), to, role, at: nanos(at) }
         };
         let call = self.decide(add).await;
-        (self.latest[client], self.calls_left) = (Some(call.id), self.calls_left - 1);
+        self.latest[client] = Some(call.id);
+        self.calls_left -= 1;
         Some(call)
     }
 
@@ -130,9 +133,9 @@ impl Scheduler {
             Some(sample) => 4 * sample.took + 8 * self.latency + 100 * MILLISECOND,
             None => u64::MAX / 2,
         };
-        self.until(patience, |state| state.clients.queues.ends.contains_key(&call.id)).await;
-        let end = self.shared.state().clients.queues.ends.get(&call.id).copied();
-        let Some((ended_at, true)) = end else {
+        self.until(patience, |state| state.clients.queues.has_ended(call.id)).await;
+        let end = self.shared.state().clients.queues.end_of(call.id);
+        let Some(CallEnd { at: ended_at, is_answered: true }) = end else {
             // A node that is not out refuses at once, although another answers.
             let is_refusal = end.is_some() && self.available().contains(&call.to);
             self.has_leader |= is_refusal && self.responder.is_some_and(|node| node != call.to);
@@ -173,7 +176,8 @@ impl Scheduler {
 
     /// Tries the available nodes until one answers, and backs off when all have failed.
     pub(super) async fn insist(&mut self, role: Role) -> bool {
-        let (mut backoff, mut has_just_failed) = (300 * MILLISECOND, false);
+        let mut backoff = 300 * MILLISECOND;
+        let mut has_just_failed = false;
         for _ in 0..TRIES {
             self.await_leader().await;
             let to = self.server();

@@ -29,13 +29,15 @@ const BLIND_WAIT: u64 = 10_000 * MILLISECOND;
 impl Scheduler {
     /// Sometimes cuts the leader off from all but the clients, if those choose their own servers.
     pub(super) async fn depose_blindly(&mut self) -> Option<()> {
-        let seed = self.shared.state().case.as_ref()?.seed.0;
+        let seed = self.shared.state().input.case()?.seed.0;
         // A search has consecutive seeds, so even a short one has such a case.
         let is_due = seed % odds::BLIND_PARTITION_ONE_IN == 1;
         let has_time = kernel::now() + BLIND_WAIT < self.limit;
         let victim =
             self.likely_leader().filter(|_| self.draft.is_blind() && is_due && has_time)?;
-        if self.shared.state().members(victim).len() < 2 || !self.can_hit(victim, FaultKind::Cut) {
+        if self.shared.state().topology.members(victim).len() < 2
+            || !self.can_hit(victim, FaultKind::Cut)
+        {
             return None;
         }
 
@@ -54,7 +56,7 @@ impl Scheduler {
 
     /// Sometimes plays one of these rounds, and returns whether it has.
     pub(super) async fn depose(&mut self, victim: NodeId) -> bool {
-        let members = self.shared.state().members(victim).len();
+        let members = self.shared.state().topology.members(victim).len();
         let can_depose = self.draft.servers.is_some()
             && self.likely_leader() == Some(victim)
             && self.servers.contains(&victim)

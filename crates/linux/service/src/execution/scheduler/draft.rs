@@ -3,7 +3,8 @@
 use super::{KEY, MILLISECOND, odds};
 use crate::execution::state::State;
 use crate::execution::state::faults::Adversary;
-use crate::execution::state::order::{Decisions, Draft, TourBounds};
+use crate::execution::state::input::Decisions;
+use crate::execution::state::order::{Draft, TourBounds};
 use crate::options::Options;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, faults, tours};
@@ -11,7 +12,7 @@ use explorer::Data;
 use explorer::engine::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
 use std::time::Duration;
-use world::{Call, Fault, Faults, Place};
+use world::{Call, Fault, Faults};
 
 /// The longest period of faults, unless the test sets one.
 const FAULT_PERIOD: Duration = Duration::from_secs(20);
@@ -43,7 +44,8 @@ impl Draft {
         });
         let usual = if tour.is_some() { WAITS_PER_TOUR * FAILOVER_WAIT } else { FAULT_PERIOD };
         let period = options.fault_period.unwrap_or(usual);
-        (case.heal_at, case.end_at) = (case.heal_at + period, case.end_at + period);
+        case.heal_at += period;
+        case.end_at += period;
 
         Self {
             bounds,
@@ -68,6 +70,23 @@ impl Draft {
         let quota = self.client_kind.quota().filter(|_| self.is_blind())?;
         let calls = case.calls.iter().filter(|call| call.client == client);
         Some(quota.saturating_sub(calls.count() as u16))
+    }
+
+    /// Returns the case that the scheduler has chosen, once the run has ended.
+    pub(in crate::execution) fn scheduled_case(&self, state: &State) -> Option<Scheduled> {
+        let case = state.input.case()?;
+        let decisions = &state.input.decisions;
+        let is_cut_off = !state.clients.queues.are_dismissed();
+        let ended_at = state.trace.events.last().map_or(0, |event| event.at);
+
+        Some(Scheduled {
+            heal_at: case.heal_at,
+            end_at: case.end_at,
+            network: case.network.clone(),
+            calls: self.calls(case, decisions, is_cut_off, ended_at),
+            faults: decisions.faults(case, &state.faults),
+            own_faults: self.tour.map(|_| faults::to_text(&case.nodes)),
+        })
     }
 
     /// Returns the calls that replay a run whose last event was at `ended_at`. `is_cut_off` says
@@ -117,38 +136,9 @@ impl Decisions {
     pub(super) fn faults(&self, case: &ServiceCase, faults: &Adversary) -> Vec<Fault> {
         // Until the heal, a fault that is still armed may be about to kill the process.
         let counts = |(index, _): &(usize, &Fault)| {
-            faults.plan.was_injected(*index) || !faults.healed && !self.withdrawn.contains(index)
+            faults.plan.was_injected(*index)
+                || !faults.is_healed() && !self.withdrawn.contains(index)
         };
         case.faults.iter().enumerate().filter(counts).map(|(_, fault)| fault.clone()).collect()
-    }
-}
-
-impl State {
-    /// Returns the case that the scheduler has chosen, once the run has ended.
-    pub(in crate::execution) fn scheduled_case(&self, draft: &Draft) -> Option<Scheduled> {
-        let case = self.case.as_ref()?;
-        let ended_at = self.trace.events.last().map_or(0, |event| event.at);
-        Some(Scheduled {
-            heal_at: case.heal_at,
-            end_at: case.end_at,
-            network: case.network.clone(),
-            calls: draft.calls(case, &self.decisions, !self.clients.queues.are_dismissed, ended_at),
-            faults: self.decisions.faults(case, &self.faults),
-            own_faults: draft.tour.map(|_| faults::to_text(&case.nodes)),
-        })
-    }
-
-    /// Returns the case without the faults that were never injected, for [`recovery_time`].
-    ///
-    /// [`recovery_time`]: crate::scenario::timing::recovery_time
-    pub(in crate::execution) fn case_as_run(&self) -> Option<ServiceCase> {
-        let mut case = self.case.clone()?;
-        if !self.decisions.chosen_ops.is_empty() {
-            let mut indices = 0..;
-            let is_timed = |fault: &Fault| matches!(fault.place, Place::At(_));
-            let was_injected = |index| self.faults.plan.was_injected(index);
-            case.faults.retain(|fault| indices.next().is_some_and(was_injected) || is_timed(fault));
-        }
-        Some(case)
     }
 }

@@ -31,6 +31,48 @@ impl Outage {
     pub(super) fn keeps_process(&self) -> bool {
         self.is(FaultKind::Cut) || self.is(FaultKind::Pause) || self.is(ServiceKind::StalledSync)
     }
+
+    /// Shortens the fault, in the run and in its case, so that it ends in a moment.
+    fn end(&self, state: &mut State) {
+        if self.is(ServiceKind::StalledSync) {
+            return self.end_stall(state);
+        }
+
+        let index = self.index;
+        let since = state.faults.injected_at().get(&index).copied();
+        let Some(since) = since.filter(|_| !state.faults.is_healed()) else { return };
+        let Some(lasts) = length(state.faults.plan.kind_mut(index)) else { return };
+        *lasts = length_until_soon(since);
+        let until = since + nanos(*lasts);
+        state.input.scheduled_case_mut().faults[index] = state.faults.plan.fault(index).clone();
+
+        if self.is(FaultKind::Cut) {
+            return state.later(until, Act::Lift(index));
+        }
+        for &node in &self.nodes {
+            let host = state.host(node);
+            if let Some(pause) = host.paused.as_mut().filter(|pause| pause.fault == index) {
+                pause.until = until;
+                state.later(until, Act::Resume(node));
+            } else if host.downed_by == Some(index) {
+                boot_later(state, node, Duration::from_nanos(until - kernel::now()));
+            }
+        }
+    }
+
+    /// Does that for a stall of syncs, which is not in the plan.
+    fn end_stall(&self, state: &mut State) {
+        let node = self.nodes[0];
+        let id = self.index as u32;
+        let Some(since) = state.topology[node].stalls.get(&id).copied() else { return };
+        let lasts = length_until_soon(since);
+
+        let faults = &mut state.input.scheduled_case_mut().nodes[node.index()].faults;
+        for fault in faults.iter_mut().filter(|fault| fault.id == id) {
+            fault.effect = Effect::StalledSync { lasts };
+        }
+        state.agenda.add(since + nanos(lasts), Due::ResumeSyncs(id));
+    }
 }
 
 impl Scheduler {
@@ -41,9 +83,10 @@ impl Scheduler {
 
     /// Returns whether the test allows a kind of fault on a node.
     pub(super) fn can_hit(&self, node: NodeId, kind: impl Into<AnyKind> + Copy) -> bool {
-        let state = self.shared.state();
-        let own = state.group(node).and_then(|group| group.faults).or(self.draft.unlisted_faults);
-        let may_lose_data = state.allowance(node) > 0 && !state.is_protected(node);
+        let topology = &self.shared.state().topology;
+        let own =
+            topology.group(node).and_then(|group| group.faults).or(self.draft.unlisted_faults);
+        let may_lose_data = topology.allowance(node) > 0 && !topology.is_protected(node);
 
         self.allows(kind)
             && own.is_none_or(|own| own.includes(kind))
@@ -115,9 +158,9 @@ impl Scheduler {
     /// Adds a fault to the case, and returns its index.
     pub(super) async fn add(&mut self, place: Place, kind: Kind) -> usize {
         self.decide(|state| {
-            let (index, fault) =
-                (state.faults.plan.len(), Fault { id: state.faults.plan.unused_id(), place, kind });
-            state.case.iter_mut().for_each(|case| case.faults.push(fault.clone()));
+            let index = state.faults.plan.len();
+            let fault = Fault { id: state.faults.plan.unused_id(), place, kind };
+            state.input.scheduled_case_mut().faults.push(fault.clone());
             state.faults.plan.add(&[fault], &mut state.faults.origins);
             if let Some(at) = state.faults.plan.time(index) {
                 state.later(at, Act::Strike(index));
@@ -136,7 +179,7 @@ impl Scheduler {
     pub(super) async fn add_own(&mut self, node: NodeId, effect: Effect) -> u32 {
         let at = self.soon();
         let add = |state: &mut State| {
-            let nodes = &mut state.case.as_mut().expect("a scheduled run has a case").nodes;
+            let nodes = &mut state.input.scheduled_case_mut().nodes;
             let id = faults::all(nodes).last().map_or(faults::FIRST_ID, |(_, last)| last.id + 1);
             nodes[node.index()].faults.push(ServiceFault { id, since_call: None, at, effect });
             state.agenda.add(nanos(at), Due::ServiceFault(id));
@@ -144,7 +187,7 @@ impl Scheduler {
         };
         let id = self.decide(add).await;
 
-        self.until(MILLISECOND, |state| state.service.started.contains_key(&id)).await;
+        self.until(MILLISECOND, |state| state.faults.service.started().contains_key(&id)).await;
         id
     }
 
@@ -154,7 +197,7 @@ impl Scheduler {
         let was_injected = |state: &State| state.faults.plan.was_injected(index);
         if !self.until(time, was_injected).await {
             let withdraw = |state: &mut State| {
-                control::disarm_stop(index) && state.decisions.withdrawn.insert(index)
+                control::disarm_stop(index) && state.input.decisions.withdrawn.insert(index)
             };
             if self.decide(withdraw).await {
                 return false;
@@ -175,7 +218,8 @@ impl Scheduler {
         let (Some(kind), syscall) = (self.restart(node), self.pick(calls)) else { return };
         let (effect, reach) =
             syscall.map_or((EffectPattern::default(), 8), |syscall| (syscall.pattern(), 2));
-        let (nth, origin) = (1 + self.rng.below(reach) as u32, Some(origin));
+        let nth = 1 + self.rng.below(reach) as u32;
+        let origin = Some(origin);
         let edge = if self.chance(odds::TRAP_AFTER_SYSCALL) { Edge::After } else { Edge::Before };
         self.add(Place::Effect { edge, node, effect, origin, nth }, kind).await;
     }
@@ -224,7 +268,7 @@ impl Scheduler {
     pub(super) async fn recover(&mut self, is_due: impl Fn(&Outage) -> bool) {
         let outages: Vec<_> = self.outages.extract_if(.., |outage| is_due(outage)).collect();
         for outage in &outages {
-            self.decide(|state| state.end_outage(outage)).await;
+            self.decide(|state| outage.end(state)).await;
         }
         let mut time = 0;
         if outages.iter().any(|outage| !outage.keeps_process()) {
@@ -250,51 +294,4 @@ pub(super) fn swap(node: NodeId, old: NodeId, new: NodeId) -> NodeId {
 /// Returns the length, in whole milliseconds, with which a fault from this time ends in a moment.
 pub(super) fn length_until_soon(since: u64) -> Duration {
     Duration::from_millis((kernel::now() - since) / MILLISECOND + 2)
-}
-
-impl State {
-    /// Shortens a stall of syncs, so that it ends in a moment.
-    fn end_stall(&mut self, node: NodeId, id: u32) {
-        let Some(since) = self.machines[node.index()].stalls.get(&id).copied() else { return };
-        let lasts = length_until_soon(since);
-
-        let own = self.case.iter_mut().flat_map(|case| &mut case.nodes[node.index()].faults);
-        own.filter(|fault| fault.id == id)
-            .for_each(|fault| fault.effect = Effect::StalledSync { lasts });
-        self.agenda.add(since + nanos(lasts), Due::ResumeSyncs(id));
-    }
-
-    /// Shortens a fault, so that it ends in a moment.
-    fn end_outage(&mut self, &Outage { index, ref nodes, kind }: &Outage) {
-        if kind == ServiceKind::StalledSync.into() {
-            return self.end_stall(nodes[0], index as u32);
-        }
-
-        let (Some(since), false) =
-            (self.faults.injected_at.get(&index).copied(), self.faults.healed)
-        else {
-            return;
-        };
-        let lasts = length_until_soon(since);
-        let (until, Some(length)) =
-            (since + nanos(lasts), length(self.faults.plan.kind_mut(index)))
-        else {
-            return;
-        };
-        *length = lasts;
-        let fault = self.faults.plan.fault(index).clone();
-        self.case.iter_mut().for_each(|case| case.faults[index] = fault.clone());
-        if kind == FaultKind::Cut.into() {
-            return self.agenda.add(until, Due::Act(Act::Lift(index)));
-        }
-        for &node in nodes {
-            let host = self.host(node);
-            if let Some(pause) = host.paused.as_mut().filter(|pause| pause.fault == index) {
-                pause.until = until;
-                self.later(until, Act::Resume(node));
-            } else if host.downed_by == Some(index) {
-                boot_later(self, node, Duration::from_nanos(until - kernel::now()));
-            }
-        }
-    }
 }

@@ -29,7 +29,8 @@ impl Scheduler {
         self.sleep(4 * self.latency + MILLISECOND).await;
         // The nodes of a Rust test are always connected to each other.
         let skipped = if is_program { 0 } else { self.nodes.len() };
-        self.shared.state().kernel_ids().skip(skipped).any(control::has_connection).then_some(())?;
+        let machines = Vec::from_iter(self.shared.state().topology.kernel_ids().skip(skipped));
+        machines.into_iter().any(control::has_connection).then_some(())?;
 
         let known = control::closings(0).len();
         let is_servers = |closing: &Closing| closing.stream % 2 == 1;

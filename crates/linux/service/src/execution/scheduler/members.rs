@@ -27,8 +27,8 @@ impl Scheduler {
         let mut members = self.available();
         members.retain(|node| {
             let state = self.shared.state();
-            state.group(*node).is_some_and(|group| group.allows(ServiceKind::Replace))
-                && !state.is_protected(*node)
+            state.topology.group(*node).is_some_and(|group| group.allows(ServiceKind::Replace))
+                && !state.topology.is_protected(*node)
         });
 
         let leader = self.likely_leader().filter(|leader| members.contains(leader));
@@ -41,8 +41,9 @@ impl Scheduler {
 
         let away = Duration::from_nanos(self.limit);
         self.add_own(member, Effect::Replace { away }).await;
-        let has_left = |state: &State| state.membership.is_stopped(member);
-        self.accompany(member, |state| has_left(state) || !state.membership.is_changing()).await;
+        let has_left = |state: &State| state.topology.membership.is_stopped(member);
+        self.accompany(member, |state| has_left(state) || !state.topology.membership.is_changing())
+            .await;
 
         if has_left(&self.shared.state()) {
             // A few more updates, and a snapshot may spare a restarted server from replaying it.
@@ -56,8 +57,8 @@ impl Scheduler {
         }
 
         self.refill_calls();
-        self.decide(State::recall_member).await;
-        self.accompany(member, |state| !state.membership.is_changing()).await;
+        self.decide(recall_member).await;
+        self.accompany(member, |state| !state.topology.membership.is_changing()).await;
 
         if self.shared.has_joined(member) {
             if self.chance(odds::LEAN_ON_JOINER) {
@@ -117,20 +118,18 @@ impl Scheduler {
     }
 }
 
-impl State {
-    /// Shortens a member's time away, so that it ends in a moment, or as soon as it has left.
-    fn recall_member(&mut self) {
-        let Some(replacement) = self.membership.replacement else { return };
-        let away = replacement.left_at.map_or(Duration::ZERO, length_until_soon);
+/// Shortens a member's time away, so that it ends in a moment, or as soon as it has left.
+fn recall_member(state: &mut State) {
+    let Some(replacement) = state.topology.membership.replacement() else { return };
+    let away = replacement.left_at.map_or(Duration::ZERO, length_until_soon);
 
-        let nodes = self.case.iter_mut().flat_map(|case| &mut case.nodes);
-        let faults = nodes.flat_map(|node| &mut node.faults);
-        for fault in faults.filter(|fault| fault.id == replacement.fault) {
-            fault.effect = Effect::Replace { away };
-        }
+    let nodes = state.input.scheduled_case_mut().nodes.iter_mut();
+    let faults = nodes.flat_map(|node| &mut node.faults);
+    for fault in faults.filter(|fault| fault.id == replacement.fault) {
+        fault.effect = Effect::Replace { away };
+    }
 
-        if let Some(left_at) = replacement.left_at.filter(|_| replacement.stage == Stage::Away) {
-            self.agenda.add(left_at + nanos(away), Due::Rejoin);
-        }
+    if let Some(left_at) = replacement.left_at.filter(|_| replacement.stage == Stage::Away) {
+        state.agenda.add(left_at + nanos(away), Due::Rejoin);
     }
 }

@@ -122,7 +122,7 @@ struct Scheduler {
 
 impl Scheduler {
     fn new(draft: Draft, shared: SharedRun) -> Self {
-        let case = shared.state().case.clone().expect("a scheduled run has a case");
+        let case = shared.state().input.case().cloned().expect("a scheduled run has a case");
         let mut rng = Rng::new(mix(case.seed.0, KEY));
         let first_read = draft.bounds.first_read.min(draft.ops.len());
         // Closures are fast, so their campaigns can spend fewer cases on each idea.
@@ -194,7 +194,7 @@ impl Scheduler {
     /// Waits until `done`, for at most `time`, and returns whether it is done. No wait outlasts the
     /// period of faults or the last call.
     async fn until(&self, time: u64, done: impl Fn(&State) -> bool) -> bool {
-        let limit = if self.shared.state().faults.healed { u64::MAX } else { self.limit };
+        let limit = if self.shared.state().faults.is_healed() { u64::MAX } else { self.limit };
         let deadline = kernel::now().saturating_add(time).min(limit);
         self.shared.state().agenda.add(deadline, Due::Wake);
         poll_fn(|_| {
@@ -218,12 +218,15 @@ impl Scheduler {
     async fn heal(&mut self) {
         let at = self.soon();
         self.decide(|state| {
-            let Some(case) = state.case.as_mut().filter(|case| at < case.heal_at) else { return };
-            (case.heal_at, case.end_at) = (at, case.end_at - (case.heal_at - at));
-            state.plan_end();
+            let case = state.input.scheduled_case_mut();
+            if at < case.heal_at {
+                case.end_at -= case.heal_at - at;
+                case.heal_at = at;
+                state.plan_end();
+            }
         })
         .await;
         self.limit = self.limit.max(self.clock);
-        self.until(MILLISECOND, |state| state.faults.healed).await;
+        self.until(MILLISECOND, |state| state.faults.is_healed()).await;
     }
 }

@@ -19,7 +19,7 @@ const READS: usize = 3;
 impl Scheduler {
     pub(super) async fn run(mut self) {
         self.until(u64::MAX / 2, |state| state.clients.workload.is_some()).await;
-        if !self.shared.state().has_loaded() {
+        if !self.shared.state().binding.has_loaded {
             self.sleep(self.shared.options().startup_time.map_or(0, nanos)).await;
         }
         self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
@@ -39,14 +39,9 @@ impl Scheduler {
 
         let reserve = (READS.min(self.nodes.len() + 1) as u16).min(self.calls_left / 3);
         // Only a client that keeps its connection can meet a timer.
-        let has_pool = self.draft.client_kind.is_program()
-            || self
-                .shared
-                .state()
-                .clients
-                .machines
-                .iter()
-                .any(|machine| control::has_connection(*machine));
+        let clients = self.shared.state().topology.clients().to_vec();
+        let has_pool =
+            self.draft.client_kind.is_program() || clients.into_iter().any(control::has_connection);
         let races = self.races_idle_timers && has_pool;
         let reserve = reserve + if races { idle::CALLS } else { 0 };
         self.reserved = reserve.min(self.calls_left);
@@ -142,7 +137,8 @@ impl Scheduler {
         let crash = crashes.into_iter().find(|crash| self.can_hit(node, crash.kind()))?;
         self.can_hit(node, FaultKind::PowerLoss).then_some(())?;
         let call = self.call(Role::Update, node).await?;
-        let (effect, origin) = (Syscall::Sync.pattern(), Some(Origin::Call(call.id)));
+        let effect = Syscall::Sync.pattern();
+        let origin = Some(Origin::Call(call.id));
         let nth = self.pick(&[1, 2, 2, 3])?;
         let index =
             self.add(Place::Effect { edge: Edge::Before, node, effect, origin, nth }, crash).await;
@@ -182,7 +178,8 @@ impl Scheduler {
         others.retain(|node| *node != victim && Some(*node) != leader);
         let mut kinds = vec![FaultKind::Cut, FaultKind::Cut, FaultKind::Crash];
         kinds.retain(|kind| self.allows(*kind));
-        let (nodes, is_minority) = (self.nodes.len(), self.chance(odds::LAGGING_MINORITY));
+        let nodes = self.nodes.len();
+        let is_minority = self.chance(odds::LAGGING_MINORITY);
         for _ in 0..if is_minority { nodes / 2 } else { nodes.saturating_sub(2) } {
             let (Some(node), Some(kind)) = (self.pick(&others), self.pick(&kinds)) else { return };
             others.retain(|other| *other != node);

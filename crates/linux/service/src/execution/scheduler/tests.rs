@@ -7,7 +7,8 @@ use super::odds::Percent;
 use super::sample::Sample;
 use super::style::Style;
 use crate::execution::state::faults::Adversary;
-use crate::execution::state::order::{Decisions, Draft};
+use crate::execution::state::input::Decisions;
+use crate::execution::state::order::Draft;
 use crate::execution::state::trace::{Trace, Transfer};
 use crate::kinds::{AIMED_KINDS, KINDS};
 use crate::options::{ClientKind, Options};
@@ -146,7 +147,7 @@ fn an_armed_fault_counts_only_until_the_heal() {
     adversary.plan.strike(0);
     let decisions = Decisions { withdrawn: [1].into(), ..Decisions::default() };
     assert_eq!(decisions.faults(&case, &adversary), [restart(0), restart(2)]);
-    adversary.healed = true;
+    adversary.note_heal();
     assert_eq!(decisions.faults(&case, &adversary), [restart(0)]);
 }
 

@@ -121,7 +121,8 @@ impl Scheduler {
     }
 
     fn has_room(&self) -> bool {
-        kernel::now() < self.limit && self.shared.state().decisions.chosen_ops.len() < MAX_CALLS
+        kernel::now() < self.limit
+            && self.shared.state().input.decisions.chosen_ops.len() < MAX_CALLS
     }
 
     /// Gives a program the calls for another round. It takes any number of them.
@@ -157,12 +158,12 @@ impl Scheduler {
 
     /// Returns whether a victim's group can do without it, as far as absent members decide that.
     fn has_spare(&self, victim: NodeId) -> bool {
-        !self.has_absent_peer(victim) || self.shared.state().members(victim).len() > 3
+        !self.has_absent_peer(victim) || self.shared.state().topology.members(victim).len() > 3
     }
 
     fn has_absent_peer(&self, node: NodeId) -> bool {
-        let state = self.shared.state();
-        state.members(node).into_iter().any(|member| state.membership.is_absent(member))
+        let topology = &self.shared.state().topology;
+        topology.members(node).into_iter().any(|member| topology.membership.is_absent(member))
     }
 
     /// Gives a machine a further round, unless it is waiting for one.
@@ -301,7 +302,7 @@ impl Scheduler {
         let admin = self.pick_admin(odds::AIM_AT_ADMIN);
         let follows_operator = admin.is_some() || self.has_absent_peer(victim);
         let Some(kind) = self.pick_kind(victim, follows_operator) else { return };
-        let members = self.shared.state().members(victim);
+        let members = self.shared.state().topology.members(victim);
         let extent = self.pick_extent(kind, members.len());
 
         let mut others = self.available();
@@ -382,7 +383,7 @@ impl Scheduler {
 
     /// Returns whether enough of a node's group is available to replace it. One of two may be.
     pub(super) fn has_quorum(&self, node: NodeId) -> bool {
-        let members = self.shared.state().members(node);
+        let members = self.shared.state().topology.members(node);
         let available = self.available().into_iter().filter(|other| members.contains(other));
         2 * available.count() >= members.len()
     }
@@ -451,7 +452,7 @@ impl Scheduler {
 
     /// Like [`await_answer`](Self::await_answer), but gives a slow call at least this time.
     async fn await_end(&mut self, call: AddedCall, time: u64) -> bool {
-        self.until(time, |state| state.clients.queues.ends.contains_key(&call.id)).await;
+        self.until(time, |state| state.clients.queues.has_ended(call.id)).await;
         self.await_answer(call).await
     }
 

@@ -42,13 +42,21 @@ pub(in crate::execution) enum Due {
     End,
 }
 
-/// The scheduled actions.
+/// The scheduled actions, and the progress of the anchors that schedule others.
+///
+/// Actions at the same time have a fixed order, by their ranks. An anchor's event happens once, and
+/// a call is released once.
 #[derive(Default)]
 pub(in crate::execution) struct Agenda {
     /// The actions, by time and rank.
     actions: BTreeMap<(u64, u64), Due>,
     /// The number of calls of [`add`](Self::add).
     added: u64,
+    /// The calls that have begun and the faults that have struck, and with `true` the calls that
+    /// have ended.
+    reached: BTreeSet<(Origin, bool)>,
+    /// The calls that need not wait for their anchors any longer.
+    released: BTreeSet<u32>,
 }
 
 impl Agenda {
@@ -80,13 +88,23 @@ impl Agenda {
     pub(in crate::execution) fn pop(&mut self, now: u64) -> Option<Due> {
         Some(self.actions.first_entry().filter(|entry| entry.key().0 <= now)?.remove())
     }
-}
 
-/// The progress of a run's anchors.
-#[derive(Default)]
-pub(in crate::execution) struct Anchored {
-    /// The calls that have begun or ended, and the faults that have struck.
-    pub(in crate::execution) reached: BTreeSet<(Origin, bool)>,
-    /// The calls that need not wait any longer.
-    pub(in crate::execution) released: BTreeSet<u32>,
+    /// Records that a fault has struck, or that a call has begun or ended. Returns whether that is
+    /// new.
+    pub(in crate::execution) fn reach(&mut self, part: Origin, has_ended: bool) -> bool {
+        self.reached.insert((part, has_ended))
+    }
+
+    pub(in crate::execution) fn has_begun(&self, part: Origin) -> bool {
+        self.reached.contains(&(part, false))
+    }
+
+    /// Ends a call's wait for its anchor. Returns whether that is new.
+    pub(in crate::execution) fn release(&mut self, call: u32) -> bool {
+        self.released.insert(call)
+    }
+
+    pub(in crate::execution) fn is_released(&self, call: u32) -> bool {
+        self.released.contains(&call)
+    }
 }

@@ -1,41 +1,67 @@
-//! The facts and events from which a run's evidence is derived.
+//! The timed events from which a run's evidence is derived.
+//!
+//! A result checks something only if it follows the fault that could have made it wrong, so the
+//! order of faults, requests and replies matters. A *role* identifies a command: a client, the
+//! setup, the script or the final command.
 
-use crate::evidence::Fact;
 use crate::evidence::judge::{Actor, Event, Role};
 use crate::evidence::recovery::Asked;
 use crate::options::ClientKind;
 use node::NodeId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use world::Faults;
+use world::parts::STOPPING;
 
+/// The events of a run's evidence. An operation's number is its position among those begun.
 #[derive(Default)]
 pub(in crate::execution) struct Collector {
-    pub(in crate::execution) client_kind: ClientKind,
-    pub(in crate::execution) facts: BTreeSet<Fact>,
-    pub(in crate::execution) events: Vec<(u64, Event)>,
-    /// The commands that have run on the body's machine, each with its start.
-    pub(in crate::execution) own_commands: Vec<(u64, Role)>,
+    client_kind: ClientKind,
+    /// The events, each with its time.
+    events: Vec<(u64, Event)>,
+    /// The commands that have run on the body's machine, each with its start, in order.
+    own_commands: Vec<(u64, Role)>,
     /// When each command has last read a reply, and whose.
-    pub(in crate::execution) repliers: BTreeMap<Role, (u64, NodeId)>,
+    repliers: BTreeMap<Role, (u64, NodeId)>,
     /// The start of each operation, and its kind if that is known.
-    pub(in crate::execution) operations: Vec<(u64, Option<String>)>,
+    operations: Vec<(u64, Option<String>)>,
     /// The number of times that a closure has started as a node.
     pub(in crate::execution) closures: u32,
 }
 
 impl Collector {
-    pub(in crate::execution) fn new(client_kind: ClientKind) -> Self {
+    pub(super) fn new(client_kind: ClientKind) -> Self {
         Self { client_kind, ..Self::default() }
-    }
-
-    pub(in crate::execution) fn add(&mut self, fact: Fact) {
-        match fact {
-            Fact::Unchecked(why) => self.report(kernel::now(), Event::Unchecked(why)),
-            fact => _ = self.facts.insert(fact),
-        }
     }
 
     pub(in crate::execution) fn report(&mut self, at: u64, event: Event) {
         self.events.push((at, event));
+    }
+
+    /// Attributes what the body's machine does from now on to a command.
+    pub(in crate::execution) fn begin_command(&mut self, command: Role) {
+        self.own_commands.push((kernel::now(), command));
+    }
+
+    /// Returns the latest command that had begun on the body's machine by a time.
+    pub(in crate::execution) fn command_at(&self, at: u64) -> Option<Role> {
+        self.own_commands.iter().rfind(|(start, _)| *start <= at).map(|(_, command)| *command)
+    }
+
+    /// Returns when a command has first begun on the body's machine.
+    pub(in crate::execution) fn first_start(&self, command: Role) -> Option<u64> {
+        self.own_commands.iter().find(|(_, own)| *own == command).map(|(start, _)| *start)
+    }
+
+    /// Records that a command reads, at the time `at`, what a node has sent at the time `sent`.
+    pub(in crate::execution) fn note_reply(&mut self, to: Role, from: NodeId, sent: u64, at: u64) {
+        self.repliers.insert(to, (at, from));
+        self.report(at, Event::Reply { to, sent });
+    }
+
+    /// Returns the node whose reply a command has read last, if it has since this time.
+    pub(in crate::execution) fn replier(&self, command: Role, since: u64) -> Option<NodeId> {
+        let (at, node) = *self.repliers.get(&command)?;
+        (at >= since).then_some(node)
     }
 
     /// Records a response to a Rust test. Its body may do anything with it, so it counts as
@@ -52,7 +78,9 @@ impl Collector {
         let name = text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
         let is_kind = |name: &&str| name.starts_with(char::is_uppercase);
         let kind = name.filter(is_kind).filter(|_| !self.client_kind.is_system());
-        let (now, kind) = (kernel::now(), kind.map(str::to_owned));
+        let kind = kind.map(str::to_owned);
+
+        let now = kernel::now();
         if kind.is_some() {
             self.report(now, Event::Attempt { by: Role::Client(0), kind: kind.clone() });
         }
@@ -82,5 +110,38 @@ impl Collector {
             | Event::FileSeen { by, writer: Actor::Machine(_), .. } => by == command,
             _ => false,
         })
+    }
+
+    /// Takes the events in order, with only the faults that need evidence. `effects` are the kinds
+    /// of generated faults that have had an effect. With `is_alone`, the test has no other machine.
+    pub(in crate::execution) fn take_events(
+        &mut self,
+        effects: Faults,
+        is_alone: bool,
+    ) -> Vec<(u64, Event)> {
+        let last_call = self.operations.last().map_or(0, |(start, _)| *start);
+        let mut events = std::mem::take(&mut self.events);
+        let mut untimed = effects;
+
+        events.retain(|(at, event)| match *event {
+            Event::Fault { kind, is_scripted: false, .. } => {
+                untimed = untimed.without(Faults::NONE.with(kind));
+                effects.includes(kind)
+            }
+            // A Rust body can check its own fault in other ways, such as by a call that must fail.
+            Event::Fault { kind, .. } => {
+                self.client_kind.is_system() || STOPPING.includes(kind) && *at <= last_call
+            }
+            _ => true,
+        });
+
+        // Random delays and losses have no time of their own. Without other machines, they hit the
+        // test itself, whose own result judges them.
+        if !is_alone {
+            let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
+            events.splice(0..0, untimed.all().map(fault));
+        }
+        events.sort_by_key(|(at, _)| *at);
+        events
     }
 }

@@ -7,24 +7,18 @@ use checkers::Anomaly;
 use explorer::Sample;
 use history::requests::Entry;
 use node::NodeId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The settings and observations that a `Driver` has recorded in its run.
 #[derive(Default)]
 pub(in crate::execution) struct Driven {
-    /// The machines whose programs may exit: with any status, or with those listed.
-    pub(in crate::execution) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
-    /// Those of them that must not exit with status 0.
-    pub(in crate::execution) never_succeed: BTreeSet<NodeId>,
     /// While a case without a recovery phase watches exits, the machines that have failed.
     pub(in crate::execution) watched: Option<BTreeSet<NodeId>>,
     /// How long the clients have taken in the first run.
     pub(in crate::execution) calm_length: Duration,
     /// The clients whose commands have not ended.
     pub(in crate::execution) running: Vec<Option<u16>>,
-    /// For each machine, when a packet to or from it was last lost or delayed.
-    pub(in crate::execution) packet_fault_at: BTreeMap<NodeId, u64>,
     /// The failures of the first run, which goes on after them.
     pub(in crate::execution) failures: Vec<Anomaly>,
     /// When the clients start, if they are programs.
@@ -53,6 +47,7 @@ pub(in crate::execution) struct Driven {
     /// When clients have sent requests that `duplicate` selects.
     pub(in crate::execution) repeatable: Vec<u64>,
     pub(in crate::execution) inspection: Option<Inspection>,
+    pub(in crate::execution) recovery: Recovery,
 }
 
 /// The state of a run's recovery.
@@ -76,6 +71,19 @@ pub(in crate::execution) struct Recovery {
     pub(in crate::execution) throttle: Option<u32>,
     /// Once added requests have begun: the counts of operations before them, for the report.
     pub(in crate::execution) counted: Option<OperationCounts>,
+}
+
+impl Recovery {
+    /// Returns whether the requests that only decide recovery have begun.
+    pub(in crate::execution) fn has_added_requests(&self) -> bool {
+        self.counted.is_some()
+    }
+
+    /// Records that the machine with this name stays down, which excuses its exits.
+    pub(in crate::execution) fn note_loss(&mut self, name: &str) {
+        self.exits.retain(|exit| exit.name != name);
+        self.observed.lost += 1;
+    }
 }
 
 /// The state of a run that is inspected.

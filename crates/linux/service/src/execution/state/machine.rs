@@ -1,15 +1,24 @@
-//! A node's machine: its code, and the state of its process.
+//! A node's machine: its code, its disk, and the state of its process.
+//!
+//! Each start of the process is a new *incarnation*. A process that may exit has a [`Supervisor`],
+//! or the *life cycle* of a Compose service, which restarts it.
 
-use super::contained::Contained;
-use crate::lifecycle::{Lifecycle, Status};
+use super::contained::{Contained, command_of};
+use super::input::Input;
+use crate::lifecycle::{HealthTimes, Lifecycle, Status};
 use crate::workload::Life;
 use kernel::{Loss, Program, control};
+use node::NodeId;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::process::Command;
 use std::task::Waker;
 use std::time::Duration;
-use world::parts::Host;
+use world::parts::{Host, OriginId, nanos};
+
+/// How long a program must run after a failed exit to count as working again, in nanoseconds.
+pub(in crate::execution) const STABLE_TIME: u64 = 1_000_000_000;
 
 /// The code that a node runs: a closure or a program.
 #[derive(Clone)]
@@ -36,6 +45,7 @@ pub(in crate::execution) struct Machine {
     pub(in crate::execution) folder: PathBuf,
     pub(in crate::execution) container: Option<Contained>,
     pub(in crate::execution) life: Option<Lifecycle>,
+    pub(in crate::execution) supervisor: Option<Supervisor>,
     /// Whether a stop begins with its signal, if the fault decides that.
     pub(in crate::execution) is_stop_planned: Option<bool>,
     pub(in crate::execution) code: Option<Code>,
@@ -95,6 +105,76 @@ pub(in crate::execution) struct Machine {
 }
 
 impl Machine {
+    /// Creates a node's machine in the kernel, with an empty disk.
+    pub(super) fn new(node: NodeId, name: &str, ip: Ipv4Addr, input: &Input) -> Self {
+        let id = control::machine(ip, name);
+        // Only a run with a case has an origin for each node's first start.
+        let boot = if input.is_first_run() { 0 } else { node.0.into() };
+        Self {
+            id,
+            folder: control::disk(id),
+            ip,
+            next_ip: None,
+            container: None,
+            life: None,
+            supervisor: None,
+            is_stop_planned: None,
+            code: None,
+            runs_entrypoint: false,
+            upgrade: None,
+            is_upgraded: None,
+            lives: 0,
+            runtime: Runtime::default(),
+            was_ready: false,
+            damage: Damage::default(),
+            stalls: BTreeMap::new(),
+            grace: None,
+            stopping: None,
+            is_sheltered: false,
+            is_job_running: None,
+            up: false,
+            incarnation: 0,
+            started_at: 0,
+            has_failed: false,
+            quick_failures: 0,
+            late_failures: 0,
+            watched_exits: 0,
+            crash_loop: None,
+            stable_time: None,
+            ready_at: 0,
+            startup_time: nanos(input.options.time_to_start()),
+            sync_delay: 0,
+            host: Host::new(OriginId(boot)),
+            power: None,
+            sites: BTreeMap::new(),
+            scripted: Scripted::default(),
+            setup_steps: 0,
+            last_step: None,
+        }
+    }
+
+    /// Returns a program that runs a command here: in the container, or else in the folder.
+    pub(in crate::execution) fn program(&self, command: &Command) -> Program {
+        match &self.container {
+            Some(container) => container.program(command),
+            None => Program::new(command, &self.folder),
+        }
+    }
+
+    pub(in crate::execution) fn runs_program(&self) -> bool {
+        matches!(self.code, Some(Code::Program(_)))
+    }
+
+    pub(in crate::execution) fn health_check(&self) -> Option<Command> {
+        command_of(&self.container.as_ref()?.health_check)
+    }
+
+    /// Returns the times of a Compose service's health check.
+    pub(in crate::execution) fn health_times(&self) -> Option<HealthTimes> {
+        self.health_check()?;
+        Some(self.life.as_ref()?.rules.health)
+    }
+
     pub(in crate::execution) fn starts_new_version(&self) -> bool {
         self.upgrade.is_some() && self.is_upgraded.unwrap_or(self.lives % 2 == 1)
     }
@@ -124,7 +204,8 @@ impl Machine {
 
     /// Tells its life cycle of an exit, and returns what follows.
     pub(in crate::execution) fn note_exit(&mut self, is_success: bool) -> Option<Status> {
-        self.life.as_mut()?.exit(Duration::from_nanos(kernel::now() - self.started_at), is_success)
+        let uptime = Duration::from_nanos(self.uptime());
+        self.life.as_mut()?.exit(uptime, is_success)
     }
 
     pub(in crate::execution) fn is_finished(&self) -> bool {
@@ -135,6 +216,52 @@ impl Machine {
     /// Returns whether the process is running, or the machine has no code to run.
     pub(in crate::execution) fn is_started(&self) -> bool {
         self.up || self.code.is_none()
+    }
+
+    /// Returns the time since its latest process has started, in nanoseconds.
+    pub(in crate::execution) fn uptime(&self) -> u64 {
+        kernel::now() - self.started_at
+    }
+
+    /// Returns whether its program has failed, and has not worked since.
+    pub(in crate::execution) fn is_failing(&self) -> bool {
+        let is_restarting =
+            self.life.iter().any(|life| matches!(life.status, Status::Restarting(_)));
+        is_restarting || self.has_failed && (!self.up || self.uptime() < STABLE_TIME)
+    }
+
+    /// Returns whether it is down, paused, or stalled at its syncs.
+    pub(in crate::execution) fn is_halted(&self) -> bool {
+        !self.up || self.host.paused.is_some() || self.scripted.is_paused || !self.stalls.is_empty()
+    }
+
+    /// Returns whether a fault may have left its disk unusable.
+    pub(in crate::execution) fn is_damaged(&self) -> bool {
+        self.damage.is_unclean || self.damage.is_destroyed
+    }
+
+    /// Ends its preemptions, and returns whether it had any left. They can make a server with many
+    /// threads take a hundred times as long to start.
+    pub(in crate::execution) fn stop_preemptions(&self) -> bool {
+        control::clear_schedule(self.id)
+    }
+}
+
+/// The policy by which a program that exits is restarted. The default allows every exit.
+#[derive(Default)]
+pub(in crate::execution) struct Supervisor {
+    /// The only statuses with which it may exit, if there is such a list.
+    pub(in crate::execution) statuses: Option<Vec<i32>>,
+    /// Whether status 0 is unexpected.
+    pub(in crate::execution) rejects_success: bool,
+}
+
+impl Supervisor {
+    /// Returns whether a process may exit with a status. A closure has none.
+    pub(in crate::execution) fn allows(&self, status: Option<i32>) -> bool {
+        let is_listed = |statuses: &Vec<i32>| status.is_some_and(|own| statuses.contains(&own));
+        let is_rejected = self.rejects_success && status == Some(0);
+        self.statuses.as_ref().is_none_or(is_listed) && !is_rejected
     }
 }
 

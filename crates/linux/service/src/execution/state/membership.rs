@@ -33,15 +33,40 @@ pub(in crate::execution) struct Replacement {
 }
 
 /// The changes of membership in a run.
+///
+/// A run has at most one replacement, so that two members are never away together.
 #[derive(Default)]
 pub(in crate::execution) struct Membership {
-    /// A run has at most one, so that two members are never away together.
-    pub(in crate::execution) replacement: Option<Replacement>,
+    replacement: Option<Replacement>,
     /// The closures of a Rust test, by the name of their group.
     pub(in crate::execution) changes: BTreeMap<(String, ChangeKind), Change>,
 }
 
 impl Membership {
+    /// Orders the replacement of a node, for the fault with this id. Returns `false` instead if the
+    /// run has had one.
+    pub(in crate::execution) fn order(&mut self, node: NodeId, fault: u32) -> bool {
+        let is_first = self.replacement.is_none();
+        let stage = Stage::Due;
+        self.replacement.get_or_insert(Replacement {
+            node,
+            fault,
+            stage,
+            left_at: None,
+            is_over: false,
+        });
+        is_first
+    }
+
+    pub(in crate::execution) fn replacement(&self) -> Option<Replacement> {
+        self.replacement
+    }
+
+    /// Returns the replacement, which must have been ordered.
+    pub(in crate::execution) fn ordered(&mut self) -> &mut Replacement {
+        self.replacement.as_mut().expect("a replacement has been ordered")
+    }
+
     /// Returns how far a node's replacement has come, if it has one.
     pub(in crate::execution) fn stage(&self, node: NodeId) -> Option<Stage> {
         self.replacement.filter(|own| own.node == node).map(|own| own.stage)

@@ -1,11 +1,15 @@
-//! The job that a run serves, how much of it the run knows, and what the scheduler adds to it.
+//! The job that a run serves, and how much of it the run knows.
+//!
+//! A snapshot of a run serves further jobs, so a run learns its own as late as it can. Until it is
+//! *bound*, it is *pending*: it knows only the start that its case shares with others.
 
 use crate::job::Job;
 use crate::options::ClientKind;
-use crate::protocol::Patience;
+use crate::protocol::{Attempt, Patience, Snapshots};
+use crate::scenario::scenes;
 use explorer::Data;
 use explorer::engine::Brief;
-use std::collections::BTreeSet;
+use history::requests::Serial;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use world::Faults;
@@ -15,6 +19,16 @@ use world::Faults;
 pub(in crate::execution) struct Order {
     pub(in crate::execution) job: Job,
     pub(in crate::execution) draft: Option<Draft>,
+}
+
+impl Order {
+    /// Returns the number of operations of each client program, which is at most `most`.
+    fn quotas(&self, most: u16) -> Vec<u16> {
+        let case = &self.job.case;
+        let count = |client| case.calls.iter().filter(|call| call.client == client).count() as u16;
+        let quota = |client| if self.draft.is_some() { most } else { count(client).min(most) };
+        (0..case.clients.count).map(quota).collect()
+    }
 }
 
 /// The order that a process serves. A fork of a snapshot replaces it.
@@ -32,22 +46,18 @@ impl SharedOrder {
 }
 
 /// What a run has learned of its order.
+///
+/// The body learns about the order only from the methods here, which remember each answer that can
+/// change the run. A snapshot may serve another order only if that [agrees](Self::agrees_with) with
+/// all of them. A run that is bound never becomes pending again.
 #[derive(Default)]
 pub(in crate::execution) struct Binding {
     /// `None` in the run that only collects declarations.
-    pub(in crate::execution) order: Option<SharedOrder>,
-    /// Whether the run knows only the prefix of its case.
-    pub(in crate::execution) is_pending: bool,
+    order: Option<SharedOrder>,
+    is_pending: bool,
+    told: Told,
+    /// Whether the shared start is over, so that the case is bound or is about to be.
     pub(in crate::execution) has_loaded: bool,
-    /// The limit and the numbers of operations that client programs have been told.
-    pub(in crate::execution) quotas: Option<(u16, Vec<u16>)>,
-    /// The scene up to which the body has replayed a journey.
-    pub(in crate::execution) scene: Option<String>,
-    /// What the body has been told about its [`Attempt`](crate::protocol::Attempt).
-    pub(in crate::execution) omitted: Option<Faults>,
-    pub(in crate::execution) patience: Option<Patience>,
-    pub(in crate::execution) error_shapes: Option<Vec<u64>>,
-    pub(in crate::execution) has_late_clients: Option<bool>,
     /// The clients whose programs have started during the shared start.
     pub(in crate::execution) loading: Vec<u16>,
     /// Whether one of them has done more than load, which abandons the run.
@@ -56,6 +66,120 @@ pub(in crate::execution) struct Binding {
     pub(in crate::execution) draft: Option<Draft>,
     /// Whether the case has chosen the writes that a power loss discards.
     pub(in crate::execution) has_lost_power: bool,
+}
+
+/// The answers that the body has got. Each is `None` until it has asked.
+#[derive(Default)]
+struct Told {
+    /// The limit, and the numbers of operations of the client programs.
+    quotas: Option<(u16, Vec<u16>)>,
+    /// The scene up to which the body has replayed a journey.
+    scene: Option<String>,
+    omitted: Option<Faults>,
+    patience: Option<Patience>,
+    error_shapes: Option<Vec<u64>>,
+    has_late_clients: Option<bool>,
+}
+
+impl Binding {
+    pub(in crate::execution) fn new(order: SharedOrder, is_pending: bool) -> Self {
+        Self { order: Some(order), is_pending, ..Self::default() }
+    }
+
+    /// Returns whether the run knows only the prefix of its case.
+    pub(in crate::execution) fn is_pending(&self) -> bool {
+        self.is_pending
+    }
+
+    /// Returns the order of a run that is still pending.
+    pub(in crate::execution) fn pending_order(&self) -> Option<SharedOrder> {
+        self.order.clone().filter(|_| self.is_pending)
+    }
+
+    /// Ends the pending, and returns the whole order.
+    pub(in crate::execution) fn bind(&mut self) -> Option<Order> {
+        self.is_pending = false;
+        Some(self.order.as_ref()?.lock().clone())
+    }
+
+    /// Returns the snapshots that the order wants. They change nothing in the run.
+    pub(in crate::execution) fn snapshots(&self) -> Option<Snapshots> {
+        self.order.as_ref()?.lock().job.snapshots
+    }
+
+    /// Returns the number of operations of each client program, which is at most `most`.
+    pub(in crate::execution) fn tell_quotas(&mut self, most: u16) -> Vec<u16> {
+        let quotas = Vec::from_iter(self.order.iter().flat_map(|order| order.lock().quotas(most)));
+        self.told.quotas = Some((most, quotas.clone()));
+        quotas
+    }
+
+    /// Returns the name of the write whose scene the case is in.
+    pub(in crate::execution) fn tell_scene(&mut self) -> Option<String> {
+        let scene = scenes::scene_of(&self.order.as_ref()?.lock().job.case)?.to_owned();
+        Some(self.told.scene.insert(scene).clone())
+    }
+
+    fn attempt(&self) -> Attempt {
+        self.order.as_ref().map(|order| order.lock().job.attempt.clone()).unwrap_or_default()
+    }
+
+    /// Returns [`Attempt::omitted`].
+    pub(in crate::execution) fn omitted(&mut self) -> Faults {
+        let omitted = self.attempt().omitted;
+        *self.told.omitted.insert(omitted)
+    }
+
+    /// Returns [`Attempt::patience`].
+    pub(in crate::execution) fn patience(&mut self) -> Patience {
+        let patience = self.attempt().patience;
+        self.told.patience.insert(patience).clone()
+    }
+
+    /// Returns [`Attempt::error_shapes`].
+    pub(in crate::execution) fn error_shapes(&mut self) -> Vec<u64> {
+        let shapes = self.attempt().error_shapes;
+        self.told.error_shapes.insert(shapes).clone()
+    }
+
+    /// Returns [`Attempt::has_late_clients`].
+    pub(in crate::execution) fn has_late_clients(&mut self) -> bool {
+        let is_late = self.attempt().has_late_clients;
+        *self.told.has_late_clients.insert(is_late)
+    }
+
+    /// Returns [`Attempt::serial`]. Only a snapshot from before the binding serves such a run.
+    pub(in crate::execution) fn serial(&self) -> Option<Serial> {
+        self.attempt().serial
+    }
+
+    /// Returns [`Attempt::only_starts`].
+    pub(in crate::execution) fn only_starts(&self) -> bool {
+        self.attempt().only_starts
+    }
+
+    /// Returns whether another order would have given the body the same answers.
+    pub(in crate::execution) fn agrees_with(&self, order: &Order) -> bool {
+        let Attempt {
+            omitted,
+            patience,
+            error_shapes,
+            has_late_clients,
+            serial: _,
+            only_starts: _,
+        } = &order.job.attempt;
+        let told = &self.told;
+
+        told.quotas.as_ref().is_none_or(|(most, quotas)| order.quotas(*most) == *quotas)
+            && told.omitted.is_none_or(|told| told == *omitted)
+            && told.patience.as_ref().is_none_or(|told| told == patience)
+            && told.error_shapes.as_ref().is_none_or(|told| told == error_shapes)
+            && told.has_late_clients.is_none_or(|told| told == *has_late_clients)
+            && told
+                .scene
+                .as_deref()
+                .is_none_or(|told| scenes::scene_of(&order.job.case) == Some(told))
+    }
 }
 
 /// The scheduler's input.
@@ -85,13 +209,4 @@ pub(in crate::execution) struct TourBounds {
     pub(in crate::execution) own_kinds: Faults,
     /// The longest wait for one failover.
     pub(in crate::execution) failover_wait: Duration,
-}
-
-/// The scheduler's decisions, as far as the run's case does not show them.
-#[derive(Default)]
-pub(in crate::execution) struct Decisions {
-    /// For each call that it has added, the index of its operation.
-    pub(in crate::execution) chosen_ops: Vec<usize>,
-    /// The indices of the faults that it has taken back.
-    pub(in crate::execution) withdrawn: BTreeSet<usize>,
 }

@@ -8,12 +8,12 @@
 use crate::scenario::event::EventData;
 use checkers::Verdict;
 use explorer::engine::Meaning;
-use kernel::{Excerpt, Excerpts, Message, Record, Unsynced, long_list};
+use kernel::{Excerpt, Excerpts, Message, Record, Unsynced, control, long_list};
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::ops::{Deref, DerefMut};
-use world::{Address, Drawn, TraceEvent};
+use world::{Address, Drawn, EventKind, TraceEvent};
 
 const MAX_JSON_BYTES: usize = 32 << 20;
 
@@ -45,6 +45,9 @@ impl DerefMut for RunEvent {
 }
 
 /// The events of a run, and what is known about them.
+///
+/// While the run lasts, each event is in the digest, and keeps its index. Once the trace is closed,
+/// nothing more is recorded.
 #[derive(Default)]
 pub(in crate::execution) struct Trace {
     /// Computes the digest, and records no events of its own.
@@ -52,11 +55,11 @@ pub(in crate::execution) struct Trace {
     /// The events so far, without the kernel's pending records.
     pub(in crate::execution) events: Vec<RunEvent>,
     /// When the trace has ended, and the verdict then. Nothing later is recorded or judged.
-    pub(in crate::execution) closed: Option<(u64, Verdict)>,
+    closed: Option<(u64, Verdict)>,
     /// The unfinished futures that were dropped, once a run that is shown has ended.
     pub(in crate::execution) dropped: Vec<kernel::DroppedFuture>,
     /// An empty list, which is exchanged for that of the pending records.
-    pub(in crate::execution) spare_records: Vec<Record>,
+    spare_records: Vec<Record>,
     /// The number of sends by nodes.
     pub(in crate::execution) sent: u64,
     /// For each event that came from a kernel record: its index, the record's number, and the file
@@ -65,7 +68,7 @@ pub(in crate::execution) struct Trace {
     /// The index of each preemption's event.
     pub(in crate::execution) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
-    pub(in crate::execution) preemptions: Vec<kernel::control::Preempted>,
+    pub(in crate::execution) preemptions: Vec<control::Preempted>,
     /// What its breakpoints have seen, likewise.
     pub(in crate::execution) survey: crate::scenario::races::Survey,
     /// The ends of connections, once the run has ended.
@@ -76,7 +79,7 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) answers: node::Map<usize, kernel::Answer>,
     /// The sends and the writes that may be JSON, and the number of their bytes.
     pub(in crate::execution) json: Vec<(Carrier, Vec<u8>)>,
-    pub(in crate::execution) json_bytes: usize,
+    json_bytes: usize,
     /// The messages of the machines' panics, once the run has ended.
     pub(in crate::execution) panics: Vec<LogLine>,
     pub(in crate::execution) lost: Vec<LostEvent>,
@@ -88,6 +91,8 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) drawn: Vec<Drawn>,
     /// The id of the call that started last. Packets are counted from its start.
     pub(in crate::execution) latest_call: Option<u32>,
+    /// The path and the text of each file that a solo test has left, if its run is to be shown.
+    pub(in crate::execution) files: Vec<(String, String)>,
 }
 
 impl Trace {
@@ -137,10 +142,54 @@ impl Trace {
         about.hash(&mut self.hasher.digest);
     }
 
-    /// Appends an event, and adds it to the digest.
+    /// Appends an event and adds it to the digest, unless the trace is closed.
     pub(in crate::execution) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
-        self.hasher.hash(event.at, event.what, event.node, about);
-        self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
+        if self.closed.is_none() {
+            self.hasher.hash(event.at, event.what, event.node, about);
+            self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
+        }
+    }
+
+    /// Takes the kernel's pending records. A closed trace discards them.
+    pub(in crate::execution) fn take_records(&mut self) -> Vec<Record> {
+        let mut records = control::exchange_records(std::mem::take(&mut self.spare_records));
+        if self.closed.is_some() {
+            records.clear();
+        }
+        records
+    }
+
+    /// Keeps that list for its capacity, once it is empty again.
+    pub(in crate::execution) fn recycle(&mut self, records: Vec<Record>) {
+        debug_assert!(records.is_empty(), "the kernel would return these records again");
+        self.spare_records = records;
+    }
+
+    /// Ends the trace, if that has not happened. The run's verdict is then `verdict`.
+    pub(in crate::execution) fn close(&mut self, verdict: &Verdict) {
+        self.closed.get_or_insert_with(|| (kernel::now(), verdict.clone()));
+    }
+
+    pub(in crate::execution) fn closed_at(&self) -> Option<u64> {
+        self.closed.as_ref().map(|(at, _)| *at)
+    }
+
+    /// Returns the verdict with which the trace was closed.
+    pub(in crate::execution) fn final_verdict(&self) -> Option<Verdict> {
+        self.closed.as_ref().map(|(_, verdict)| verdict.clone())
+    }
+
+    /// Returns when the faults ended.
+    pub(in crate::execution) fn healed_at(&self) -> Option<u64> {
+        self.events.iter().rfind(|event| event.what == EventKind::Heal).map(|event| event.at)
+    }
+
+    /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
+    pub(in crate::execution) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
+        let mut lost = self.lost.iter().filter(|lost| lost.node == node && lost.at <= before);
+        lost.any(|LostEvent { write, .. }| {
+            write.path == path || write.what.rsplit(' ').next() == Some(path)
+        })
     }
 }
 

@@ -1,8 +1,14 @@
 //! Adds to a finished run's events what only its report needs.
 
+use super::cancellations::{add_dropped_futures, add_partial_reads};
+use super::fault_names::{name_faults, tag_holds};
+use super::hangups::add_hangups;
 use crate::evidence::judge::Role;
 use crate::execution::state::State;
-use crate::execution::state::trace::RunEvent;
+use crate::execution::state::findings::Findings;
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::{RunEvent, Trace};
 use crate::scenario::event::EventData;
 use checkers::Verdict;
 use explorer::engine::Meaning;
@@ -23,121 +29,50 @@ impl State {
         verdict: &Verdict,
         lookups: &[Lookup],
     ) {
-        self.add_rereads(events, lookups);
-        self.add_hangups(events);
-        if !self.options.client_kind.is_system() {
-            self.add_partial_reads(events);
-            self.add_dropped_futures(events);
+        let Self { input, topology, trace, .. } = &*self;
+        add_rereads(trace, topology, events, lookups);
+        add_hangups(trace, topology, input, events);
+        if !input.is_system() {
+            add_partial_reads(trace, topology, events);
+            add_dropped_futures(trace, topology, events);
         }
-        self.add_claims(events, verdict);
+        add_claims(&self.findings, topology, events, verdict);
         self.mark_cited(events, verdict);
-        self.tag_holds(events);
+
+        tag_holds(input, topology, events);
         fold_preemptions(events);
-        self.join_rot(events);
-        self.name_faults(events);
-        self.reword_heal(events);
+        join_rot(input, events);
+        name_faults(input, events);
+        if self.faults.scripted.outlasts_heal {
+            reword_heal(input, events);
+        }
+
         if self.driven.hides_clients {
-            let clients = self.client(0)..self.client(self.clients.count());
-            events.retain(|event| !clients.contains(&event.node));
+            events.retain(|event| !topology.client_range().contains(&event.node));
         }
-        // A system's setup, script and final command share a machine, but each has its own column.
-        if let Some(setup_end) = self.driven.setup_end {
-            let body = self.client(self.clients.count());
-            let last = self.collector.own_commands.iter().find(|command| command.1 == Role::Final);
-            let final_start = last.map_or(u64::MAX, |(start, _)| *start);
-            for RunEvent { trace: event, .. } in
-                events.iter_mut().take_while(|event| event.at < final_start)
-            {
-                let column = if event.at <= setup_end { 1 } else { 2 };
-                let ends = [&mut event.node].into_iter().chain(&mut event.peer);
-                ends.filter(|node| **node == body).for_each(|node| node.0 += column);
-            }
-        }
-        for (path, text) in std::mem::take(&mut self.solo.files) {
-            let at = events.last().map_or(0, |event| event.at);
-            let mut event =
-                TraceEvent::new(at, NodeId(0), EventKind::Mark, format!("{path}\n{text}"));
-            event.set_tag(Tag::File);
-            events.push(event.into());
+        self.split_body_column(events);
+
+        for (path, text) in std::mem::take(&mut self.trace.files) {
+            attach(events, Tag::File, format!("{path}\n{text}"));
         }
         if let Some(history) = self.driven.history.take() {
-            let at = events.last().map_or(0, |event| event.at);
-            let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
-            event.set_tag(Tag::History);
-            events.push(event.into());
+            attach(events, Tag::History, history);
         }
     }
 
-    /// Adds an event for each of the two claims that have broken an invariant. A run has too many
-    /// claims to trace them all.
-    fn add_claims(&self, events: &mut Vec<RunEvent>, verdict: &Verdict) {
-        let is_cited = verdict.anomaly().is_some_and(|anomaly| anomaly.checker == "invariant");
-        let Some(conflict) = self.invariants.conflict.as_ref().filter(|_| is_cited) else { return };
+    /// Gives a system's final command, setup and script a column each, in that order, although they
+    /// share the body's machine.
+    fn split_body_column(&self, events: &mut [RunEvent]) {
+        let Some(setup_end) = self.driven.setup_end else { return };
+        let body = self.topology.body();
+        let final_start = self.findings.collector.first_start(Role::Final).unwrap_or(u64::MAX);
 
-        for claim in &conflict.claims {
-            let source =
-                if claim.source.is_empty() { "" } else { &format!(" · {}", claim.source) };
-            let text = format!("{}: {}{source}", conflict.subject, claim.value);
-            let node = self.column(self.kernel_id(claim.node)).unwrap_or(NodeId(0));
-            let mut event = TraceEvent::new(claim.at, node, EventKind::Mark, text);
-            event.incarnation = claim.incarnation;
-            event.set_tag(Tag::Claim);
-            events.insert(events.partition_point(|other| other.at <= claim.at), event.into());
-        }
-    }
-
-    /// Adds the damage of each `bit_rot` to the line of its crash, which every story shows.
-    fn join_rot(&self, events: &mut [RunEvent]) {
-        let mut crashes = BTreeMap::new();
-        for index in 0..events.len() {
-            let event = &events[index];
-            if event.what != EventKind::Fault
-                || self.fault_kind(event) != Some(FaultKind::BitRot.into())
-            {
-                continue;
-            }
-
-            let crash = *crashes.entry(event.origin).or_insert(index);
-            if crash < index {
-                events[crash].text = format!("crash, and {}", events[index].text);
-            }
-        }
-    }
-
-    /// Keeps the heal from claiming that all faults end, if those of the script go on.
-    fn reword_heal(&self, events: &mut Vec<RunEvent>) {
-        if !self.script.outlasts_heal {
-            return;
-        }
-
-        let is_generated =
-            |event: &RunEvent| event.what == EventKind::Fault && self.fault_kind(event).is_some();
-        if !events.iter().any(is_generated) {
-            return events.retain(|event| event.what != EventKind::Heal);
-        }
-        for event in events.iter_mut().filter(|event| event.what == EventKind::Heal) {
-            event.what = EventKind::Lifted;
-            "the generated faults of all machines".clone_into(&mut event.text);
-        }
-    }
-
-    /// Adds an event for the first use of each file that a power loss has damaged.
-    fn add_rereads(&self, events: &mut Vec<RunEvent>, lookups: &[Lookup]) {
-        for Lookup { at, machine, path, is_found } in lookups {
-            let node = self.column(*machine);
-            let Some(node) = node.filter(|node| self.has_lost(*node, path, *at)) else { continue };
-            let (verb, end) = match is_found {
-                true => ("opens ", ", which has lost a change"),
-                false => ("misses ", ", which the power loss has removed"),
-            };
-            let index = events.partition_point(|event| event.at < *at);
-            let own = events[..index].iter().rfind(|event| event.node == node);
-            let mut event = TraceEvent::new(*at, node, EventKind::Mark, [verb, path, end].concat());
-            if let Some(own) = own {
-                (event.incarnation, event.origin) = (own.incarnation, own.origin);
-            }
-            event.set_tag(Tag::Reread { path: verb.len()..verb.len() + path.len() });
-            events.insert(index, event.into());
+        for RunEvent { trace: event, .. } in
+            events.iter_mut().take_while(|event| event.at < final_start)
+        {
+            let offset = if event.at <= setup_end { 1 } else { 2 };
+            let ends = [&mut event.node].into_iter().chain(&mut event.peer);
+            ends.filter(|node| **node == body).for_each(|node| node.0 += offset);
         }
     }
 
@@ -153,7 +88,7 @@ impl State {
 
     fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
         // The oracle gives its verdict after the run, and that is about all requests.
-        let calls = match self.options.requests {
+        let calls = match self.input.options.requests {
             Some(_) => self.driven.cited.clone(),
             None => self.cited_calls(verdict),
         };
@@ -177,4 +112,86 @@ fn fold_preemptions(events: &mut [RunEvent]) {
     for event in events.iter_mut().filter(is_listed).rev().skip(MAX_PREEMPTIONS) {
         event.what = EventKind::Mark;
     }
+}
+
+/// Adds an event for each of the two claims that have broken an invariant. A run has too many
+/// claims to trace them all.
+fn add_claims(
+    findings: &Findings,
+    topology: &Topology,
+    events: &mut Vec<RunEvent>,
+    verdict: &Verdict,
+) {
+    let is_cited = verdict.anomaly().is_some_and(|anomaly| anomaly.checker == "invariant");
+    let Some(conflict) = findings.invariants.conflict.as_ref().filter(|_| is_cited) else { return };
+
+    for claim in &conflict.claims {
+        let source = if claim.source.is_empty() { "" } else { &format!(" · {}", claim.source) };
+        let text = format!("{}: {}{source}", conflict.subject, claim.value);
+        let node = topology.column(topology.kernel_id(claim.node)).unwrap_or(NodeId(0));
+        let mut event = TraceEvent::new(claim.at, node, EventKind::Mark, text);
+        event.incarnation = claim.incarnation;
+        event.set_tag(Tag::Claim);
+        events.insert(events.partition_point(|other| other.at <= claim.at), event.into());
+    }
+}
+
+/// Adds the damage of each `bit_rot` to the line of its crash, which every story shows.
+fn join_rot(input: &Input, events: &mut [RunEvent]) {
+    let mut crashes = BTreeMap::new();
+    for index in 0..events.len() {
+        let event = &events[index];
+        if event.what != EventKind::Fault
+            || input.fault_kind(event) != Some(FaultKind::BitRot.into())
+        {
+            continue;
+        }
+
+        let crash = *crashes.entry(event.origin).or_insert(index);
+        if crash < index {
+            events[crash].text = format!("crash, and {}", events[index].text);
+        }
+    }
+}
+
+/// Keeps the heal from claiming that all faults end, in a run whose scripted ones go on.
+fn reword_heal(input: &Input, events: &mut Vec<RunEvent>) {
+    let is_generated =
+        |event: &RunEvent| event.what == EventKind::Fault && input.fault_kind(event).is_some();
+    if !events.iter().any(is_generated) {
+        return events.retain(|event| event.what != EventKind::Heal);
+    }
+    for event in events.iter_mut().filter(|event| event.what == EventKind::Heal) {
+        event.what = EventKind::Lifted;
+        "the generated faults of all machines".clone_into(&mut event.text);
+    }
+}
+
+/// Adds an event for the first use of each file that a power loss has damaged.
+fn add_rereads(trace: &Trace, topology: &Topology, events: &mut Vec<RunEvent>, lookups: &[Lookup]) {
+    for Lookup { at, machine, path, is_found } in lookups {
+        let node = topology.column(*machine);
+        let Some(node) = node.filter(|node| trace.has_lost(*node, path, *at)) else { continue };
+        let (verb, end) = match is_found {
+            true => ("opens ", ", which has lost a change"),
+            false => ("misses ", ", which the power loss has removed"),
+        };
+        let index = events.partition_point(|event| event.at < *at);
+        let own = events[..index].iter().rfind(|event| event.node == node);
+        let mut event = TraceEvent::new(*at, node, EventKind::Mark, [verb, path, end].concat());
+        if let Some(own) = own {
+            event.incarnation = own.incarnation;
+            event.origin = own.origin;
+        }
+        event.set_tag(Tag::Reread { path: verb.len()..verb.len() + path.len() });
+        events.insert(index, event.into());
+    }
+}
+
+/// Appends an event that only carries a text, such as a file.
+fn attach(events: &mut Vec<RunEvent>, tag: Tag, text: String) {
+    let at = events.last().map_or(0, |event| event.at);
+    let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, text);
+    event.set_tag(tag);
+    events.push(event.into());
 }

@@ -1,56 +1,59 @@
 //! Adds to a Rust test's story what explains most bugs of async code: a message that arrives in
 //! parts, and a future that is dropped before its end.
 
-use crate::execution::state::State;
-use crate::execution::state::trace::{RunEvent, Transfer};
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::{RunEvent, Trace, Transfer};
 use kernel::DroppedFuture;
 use node::NodeId;
 use std::collections::BTreeMap;
 use world::{EventKind, TraceEvent};
 
-impl State {
-    /// Adds an event for each message whose reader has found only its beginning.
-    pub(in crate::execution) fn add_partial_reads(&self, events: &mut Vec<RunEvent>) {
-        // The start of each send that has not been mentioned, by its stream and its end.
-        let mut sends = BTreeMap::new();
-        for Transfer { at, is_send, message, address, .. } in &self.trace.transfers {
-            let read_to = message.bytes.end;
-            if *is_send {
-                sends.insert((message.stream, read_to), message.bytes.start);
-                continue;
-            }
+/// Adds an event for each message whose reader has found only its beginning.
+pub(in crate::execution) fn add_partial_reads(
+    trace: &Trace,
+    topology: &Topology,
+    events: &mut Vec<RunEvent>,
+) {
+    // The start of each send that has not been mentioned, by its stream and its end.
+    let mut sends = BTreeMap::new();
+    for Transfer { at, is_send, message, address, .. } in &trace.transfers {
+        let read_to = message.bytes.end;
+        if *is_send {
+            sends.insert((message.stream, read_to), message.bytes.start);
+            continue;
+        }
 
-            let send = sends.range((message.stream, read_to)..(message.stream, u64::MAX)).next();
-            let Some((&(_, end), &start)) = send else { continue };
-            if message.is_all_that_arrived && start < read_to && read_to < end {
-                sends.remove(&(message.stream, end));
-                let peer = self.name(address.to);
-                let text = format!(
-                    "gets {} of {} bytes from {peer} at first",
-                    read_to - start,
-                    end - start
-                );
-                insert_mark(events, *at, address.from, text);
-            }
+        let send = sends.range((message.stream, read_to)..(message.stream, u64::MAX)).next();
+        let Some((&(_, end), &start)) = send else { continue };
+        if message.is_all_that_arrived && start < read_to && read_to < end {
+            sends.remove(&(message.stream, end));
+            let peer = topology.name(address.to);
+            let text =
+                format!("gets {} of {} bytes from {peer} at first", read_to - start, end - start);
+            insert_mark(events, *at, address.from, text);
         }
     }
+}
 
-    /// Adds an event for each unfinished future that a node has dropped.
-    pub(in crate::execution) fn add_dropped_futures(&self, events: &mut Vec<RunEvent>) {
-        for DroppedFuture { machine, at, awaits, dropper, .. } in &self.trace.dropped {
-            let node = self.column(*machine).filter(|node| node.index() < self.machines.len());
-            let Some((node, chain)) = node.zip(awaits.first()) else { continue };
+/// Adds an event for each unfinished future that a node has dropped.
+pub(in crate::execution) fn add_dropped_futures(
+    trace: &Trace,
+    topology: &Topology,
+    events: &mut Vec<RunEvent>,
+) {
+    for DroppedFuture { machine, at, awaits, dropper, .. } in &trace.dropped {
+        let node = topology.column(*machine).filter(|node| topology.is_node(*node));
+        let Some((node, chain)) = node.zip(awaits.first()) else { continue };
 
-            // A story cuts long lines, so the callers in between are left out.
-            let mut text = match &chain[..] {
-                [innermost, .., own] => format!("drops a future at {innermost}, from {own}"),
-                only => format!("drops a future at {}", only.concat()),
-            };
-            if let Some(dropper) = dropper {
-                text += &format!(" · {dropper}");
-            }
-            insert_mark(events, *at, node, text);
+        // A story cuts long lines, so the callers in between are left out.
+        let mut text = match &chain[..] {
+            [innermost, .., own] => format!("drops a future at {innermost}, from {own}"),
+            only => format!("drops a future at {}", only.concat()),
+        };
+        if let Some(dropper) = dropper {
+            text += &format!(" · {dropper}");
         }
+        insert_mark(events, *at, node, text);
     }
 }
 

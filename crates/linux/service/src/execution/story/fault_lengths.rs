@@ -4,7 +4,10 @@
 //! the heal, and ends it once the others have failed over. The heal may come early too, and a crash
 //! ends a pause. So the lines are rewritten after the run. The digest does not have these lengths.
 
-use crate::execution::state::State;
+use crate::execution::state::faults::Adversary;
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::Trace;
 use crate::scenario::timing::length;
 use node::NodeId;
 use std::time::Duration;
@@ -16,69 +19,78 @@ fn elapsed(start: u64, end: u64) -> Duration {
     Duration::from_micros((end / 1000).saturating_sub(start / 1000))
 }
 
-impl State {
-    /// Corrects the lengths in the events of the case's faults. Call this after the run.
-    pub(in crate::execution) fn correct_fault_lengths(&mut self) {
-        for index in self.faults.announcements.clone() {
-            if let Some(kind) = self.kind_as_run(index) {
-                self.trace.events[index].text = world::describe_with(&kind, |node| self.name(node));
-            }
+/// Corrects the lengths in the events of the case's faults. Call this after the run.
+pub(in crate::execution) fn correct_fault_lengths(
+    trace: &mut Trace,
+    input: &Input,
+    faults: &Adversary,
+    topology: &Topology,
+) {
+    for &index in faults.announcements() {
+        if let Some(kind) = kind_as_run(trace, input, faults, index) {
+            trace.events[index].text = world::describe_with(&kind, |node| topology.name(node));
         }
-        self.add_stall_lengths();
+    }
+    add_stall_lengths(trace, faults);
+}
+
+/// Returns the fault that the event with this index announces, as the case has it by now.
+fn announced_kind(trace: &Trace, input: &Input, index: usize) -> Option<Kind> {
+    let origin = trace.events[index].origin;
+    let faults = &input.case()?.faults;
+    let fault = faults.iter().find(|fault| origin == Some(Origin::Fault(fault.id)))?;
+    Some(fault.kind.clone())
+}
+
+/// Returns that fault with its real length, or `None` if its kind has no length.
+fn kind_as_run(trace: &Trace, input: &Input, faults: &Adversary, index: usize) -> Option<Kind> {
+    let events = &trace.events;
+    let mut kind = announced_kind(trace, input, index)?;
+
+    // A run that a failure has ended keeps the length that its case has.
+    let heal = events[index..].iter().find(|event| event.what == EventKind::Heal);
+    let planned_heal = world::parts::nanos(input.case()?.heal_at);
+    let mut end = heal.map_or(planned_heal, |heal| heal.at);
+    if let Kind::Pause { node, .. } = kind {
+        end = next_stop(trace, input, faults, node, index).map_or(end, |stop| stop.min(end));
     }
 
-    /// Returns the fault that the event with this index announces, as the case has it by now.
-    fn announced_kind(&self, index: usize) -> Option<Kind> {
-        let origin = self.trace.events[index].origin;
-        let faults = &self.case.as_ref()?.faults;
-        let fault = faults.iter().find(|fault| origin == Some(Origin::Fault(fault.id)))?;
-        Some(fault.kind.clone())
-    }
+    let lasts = length(&mut kind)?;
+    *lasts = elapsed(events[index].at, end).min(*lasts);
+    Some(kind)
+}
 
-    /// Returns that fault with its real length, or `None` if its kind has no length.
-    fn kind_as_run(&self, index: usize) -> Option<Kind> {
-        let events = &self.trace.events;
-        let mut kind = self.announced_kind(index)?;
+/// Returns when a fault next ends the process of a node, after the event with this index.
+fn next_stop(
+    trace: &Trace,
+    input: &Input,
+    faults: &Adversary,
+    node: NodeId,
+    index: usize,
+) -> Option<u64> {
+    let stops_node = |mut kind: Kind| {
+        STOPPING.has(kind.kind()) && kind.nodes_mut().into_iter().any(|hit| *hit == node)
+    };
 
-        // A run that a failure has ended keeps the length that its case has.
-        let heal = events[index..].iter().find(|event| event.what == EventKind::Heal);
-        let planned_heal = world::parts::nanos(self.case.as_ref()?.heal_at);
-        let mut end = heal.map_or(planned_heal, |heal| heal.at);
-        if let Kind::Pause { node, .. } = kind {
-            end = self.next_stop(node, index).map_or(end, |stop| stop.min(end));
+    let mut later = faults.announcements().iter().filter(|other| **other > index);
+    let stop = later.find(|other| announced_kind(trace, input, **other).is_some_and(stops_node))?;
+    Some(trace.events[*stop].at)
+}
+
+/// Adds its length to each stall of syncs that has ended.
+fn add_stall_lengths(trace: &mut Trace, faults: &Adversary) {
+    for (id, started) in faults.service.started() {
+        if started.kind != ServiceKind::StalledSync {
+            continue;
         }
 
-        let lasts = length(&mut kind)?;
-        *lasts = elapsed(events[index].at, end).min(*lasts);
-        Some(kind)
-    }
-
-    /// Returns when a fault next ends the process of a node, after the event with this index.
-    fn next_stop(&self, node: NodeId, index: usize) -> Option<u64> {
-        let stops_node = |mut kind: Kind| {
-            STOPPING.has(kind.kind()) && kind.nodes_mut().into_iter().any(|hit| *hit == node)
-        };
-
-        let mut later = self.faults.announcements.iter().filter(|other| **other > index);
-        let stop = later.find(|other| self.announced_kind(**other).is_some_and(stops_node))?;
-        Some(self.trace.events[*stop].at)
-    }
-
-    /// Adds its length to each stall of syncs that has ended.
-    fn add_stall_lengths(&mut self) {
-        for (id, started) in &self.service.started {
-            if started.kind != ServiceKind::StalledSync {
-                continue;
-            }
-
-            let origin = Some(Origin::Fault(*id));
-            let mut own = self.trace.events.iter_mut().filter(|event| event.origin == origin);
-            let start = own.find(|event| event.what == EventKind::Fault);
-            let end = own.find(|event| event.what == EventKind::Lifted);
-            if let Some((start, end)) = start.zip(end) {
-                let lasts = elapsed(start.at, end.at);
-                start.text += &format!(" for {lasts:?}");
-            }
+        let origin = Some(Origin::Fault(*id));
+        let mut own = trace.events.iter_mut().filter(|event| event.origin == origin);
+        let start = own.find(|event| event.what == EventKind::Fault);
+        let end = own.find(|event| event.what == EventKind::Lifted);
+        if let Some((start, end)) = start.zip(end) {
+            let lasts = elapsed(start.at, end.at);
+            start.text += &format!(" for {lasts:?}");
         }
     }
 }

@@ -2,8 +2,9 @@
 //! again after that. Only stories use this.
 
 use super::cancellations::insert_mark;
-use crate::execution::state::State;
-use crate::execution::state::trace::{RunEvent, Transfer};
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::{RunEvent, Trace, Transfer};
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use kernel::Closing;
@@ -20,7 +21,8 @@ fn connection(stream: u64) -> (u64, bool) {
 
 /// Returns the index of each connection's last request, unless its whole reply was read.
 fn unanswered(transfers: &[Transfer]) -> BTreeMap<u64, usize> {
-    let (mut requests, mut reply_ends) = (BTreeMap::new(), BTreeMap::new());
+    let mut requests = BTreeMap::new();
+    let mut reply_ends = BTreeMap::new();
     let mut answered = BTreeSet::new();
     for (index, Transfer { message, is_send, .. }) in transfers.iter().enumerate() {
         let (number, is_request) = connection(message.stream);
@@ -67,35 +69,38 @@ pub(in crate::execution) fn mark_resent(events: &mut [RunEvent], transfers: &mut
     }
 }
 
-impl State {
-    /// Adds an event for each connection that ends while a request is unanswered.
-    pub(in crate::execution) fn add_hangups(&self, events: &mut Vec<RunEvent>) {
-        let mut waiting = unanswered(&self.trace.transfers);
-        for &Closing { at, machine, peer, stream, verb } in &self.trace.closings {
-            let (number, is_server) = connection(stream);
-            // A fault's error reply is an answer, and has its own line.
-            let is_unanswered = waiting.remove(&number).is_some()
-                && !self.trace.answers.contains_key(&(number as usize));
-            // A system's trace shows the end of the client's command instead.
-            let is_hang_up = !is_server && verb != "times out";
-            let is_shown = is_unanswered && !(is_hang_up && self.options.client_kind.is_system());
-            let Some(node) = self.column(machine).filter(|_| is_shown) else { continue };
-            let index = events.partition_point(|event| event.at <= at);
-            let mut recent =
-                events[..index].iter().rev().take_while(|event| event.at + KILL_TIME >= at);
-            if recent.any(|event| event.node == node && event.what == EventKind::Fault) {
-                continue;
-            }
-            if is_hang_up {
-                insert_mark(events, at, node, format!("hangs up on {}", self.peer_name(peer)));
-                continue;
-            }
-
-            let text = format!("{verb} its connection with {}", self.peer_name(peer));
-            let mut trace = TraceEvent::new(at, node, EventKind::Mark, text);
-            let own = events[..index].iter().rfind(|event| event.node == node);
-            trace.incarnation = own.map_or(0, |own| own.incarnation);
-            events.insert(index, RunEvent { trace, data: Some(EventData::Story(Meaning::Hangup)) });
+/// Adds an event for each connection that ends while a request is unanswered.
+pub(in crate::execution) fn add_hangups(
+    trace: &Trace,
+    topology: &Topology,
+    input: &Input,
+    events: &mut Vec<RunEvent>,
+) {
+    let mut waiting = unanswered(&trace.transfers);
+    for &Closing { at, machine, peer, stream, verb } in &trace.closings {
+        let (number, is_server) = connection(stream);
+        // A fault's error reply is an answer, and has its own line.
+        let is_unanswered =
+            waiting.remove(&number).is_some() && !trace.answers.contains_key(&(number as usize));
+        // A system's trace shows the end of the client's command instead.
+        let is_hang_up = !is_server && verb != "times out";
+        let is_shown = is_unanswered && !(is_hang_up && input.is_system());
+        let Some(node) = topology.column(machine).filter(|_| is_shown) else { continue };
+        let index = events.partition_point(|event| event.at <= at);
+        let mut recent =
+            events[..index].iter().rev().take_while(|event| event.at + KILL_TIME >= at);
+        if recent.any(|event| event.node == node && event.what == EventKind::Fault) {
+            continue;
         }
+        if is_hang_up {
+            insert_mark(events, at, node, format!("hangs up on {}", topology.peer_name(peer)));
+            continue;
+        }
+
+        let text = format!("{verb} its connection with {}", topology.peer_name(peer));
+        let mut trace = TraceEvent::new(at, node, EventKind::Mark, text);
+        let own = events[..index].iter().rfind(|event| event.node == node);
+        trace.incarnation = own.map_or(0, |own| own.incarnation);
+        events.insert(index, RunEvent { trace, data: Some(EventData::Story(Meaning::Hangup)) });
     }
 }

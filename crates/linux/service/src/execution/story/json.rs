@@ -13,9 +13,9 @@
 
 mod value;
 
+use super::messages::set_text;
 use crate::execution::secrets::SECRETS;
-use crate::execution::state::State;
-use crate::execution::state::trace::Carrier;
+use crate::execution::state::trace::{Carrier, Trace};
 use explorer::engine::Meaning;
 use std::collections::{BTreeMap, BTreeSet};
 use value::{Field, Json};
@@ -43,30 +43,27 @@ struct Shapes {
     previous: BTreeMap<(String, String), BTreeSet<(String, String)>>,
 }
 
-impl State {
-    /// Rewrites the text of each send and write that is JSON. Call this after decoding.
-    pub(in crate::execution) fn describe_json(&mut self) {
-        let all = std::mem::take(&mut self.trace.json).into_iter();
-        let all =
-            Vec::from_iter(all.filter_map(|(carrier, bytes)| Some((carrier, parse(&bytes)?))));
+/// Rewrites the text of each send and write that is JSON. Call this after decoding.
+pub(in crate::execution) fn describe_json(trace: &mut Trace) {
+    let all = std::mem::take(&mut trace.json).into_iter();
+    let all = Vec::from_iter(all.filter_map(|(carrier, bytes)| Some((carrier, parse(&bytes)?))));
 
-        let mut shapes = Shapes::default();
-        all.iter().flat_map(|(_, parsed)| &parsed.messages).for_each(|json| shapes.learn(json));
+    let mut shapes = Shapes::default();
+    all.iter().flat_map(|(_, parsed)| &parsed.messages).for_each(|json| shapes.learn(json));
 
-        for (carrier, parsed) in all {
-            match carrier {
-                Carrier::Send(index) => {
-                    let send = &self.trace.transfers[index];
-                    if send.meaning != Some(Meaning::Decoded) {
-                        let route = format!("{} {}", send.address.from, send.address.to);
-                        self.set_text(index, shapes.describe(&route, &parsed));
-                    }
+    for (carrier, parsed) in all {
+        match carrier {
+            Carrier::Send(index) => {
+                let send = &trace.transfers[index];
+                if send.meaning != Some(Meaning::Decoded) {
+                    let route = format!("{} {}", send.address.from, send.address.to);
+                    set_text(trace, index, shapes.describe(&route, &parsed));
                 }
-                Carrier::Write(index, file) => {
-                    let event = &mut self.trace.events[index];
-                    let text = shapes.describe(&format!("{} {file}", event.node), &parsed);
-                    event.text = format!("{text} to {file}");
-                }
+            }
+            Carrier::Write(index, file) => {
+                let event = &mut trace.events[index];
+                let text = shapes.describe(&format!("{} {file}", event.node), &parsed);
+                event.text = format!("{text} to {file}");
             }
         }
     }
@@ -111,7 +108,8 @@ impl Shapes {
     }
 
     fn shorten(&mut self, route: &str, message: &Json, width: usize) -> String {
-        let (shape, fields) = (message.shape(), message.fields());
+        let shape = message.shape();
+        let fields = message.fields();
         let current = fields.iter().map(|field| (field.path.clone(), field.value.to_owned()));
         let previous = self.previous.insert((route.to_owned(), shape.clone()), current.collect());
 

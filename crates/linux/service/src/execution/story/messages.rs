@@ -10,8 +10,8 @@
 //! then is it complete. In a protocol without a decoder, each transfer is described by itself.
 
 use crate::execution::secrets::SECRETS;
-use crate::execution::state::State;
-use crate::execution::state::trace::Transfer;
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::{Trace, Transfer};
 use explorer::engine::{Exchange, Intent, Meaning};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -238,108 +238,104 @@ impl Labels {
     }
 }
 
-impl State {
-    /// Decodes the captured bytes of each connection, and puts the messages into the trace.
-    pub(in crate::execution) fn decode(&mut self) -> Decoded {
-        let captured = std::mem::take(&mut self.trace.captured);
-        let streams = Streams::new(&self.trace.transfers);
-        let mut decoder = Decoder::default();
-        let mut labels = Labels::default();
-        let mut exchanges = Vec::new();
-        let mut opaque_texts = BTreeMap::new();
-        let mut cut_short = Vec::new();
+/// Decodes the captured bytes of each connection, and puts the messages into the trace.
+pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> Decoded {
+    let captured = std::mem::take(&mut trace.captured);
+    let streams = Streams::new(&trace.transfers);
+    let mut decoder = Decoder::default();
+    let mut labels = Labels::default();
+    let mut exchanges = Vec::new();
+    let mut opaque_texts = BTreeMap::new();
+    let mut cut_short = Vec::new();
 
-        for (&stream, requests) in captured.iter() {
-            // Connection `n` has the streams `2n` and `2n + 1`. Both are decoded together, so visit
-            // each connection only once, by its requests.
-            let connection = stream / 2;
-            if stream != request_stream(connection) {
-                continue;
-            }
-
-            let replies = captured.get(&reply_stream(connection)).map_or(&[][..], Vec::as_slice);
-            let decoded = decoder.decode(requests, replies);
-            let is_http2 = requests.starts_with(HTTP2_PREFACE);
-            let is_opaque = decoded.is_empty() && !is_http2 && !opaque::is_encrypted(requests);
-            if is_opaque && self.runs_programs() {
-                opaque_texts.extend(streams.describe_opaque(stream, requests));
-                opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
-            }
-
-            let mut answer = self.trace.answers.get(&(connection as usize));
-            for mut exchange in decoded {
-                // Mask before shortening, which could cut a secret in two.
-                for message in exchange.messages() {
-                    SECRETS.mask(&mut message.text);
-                }
-                let Some(mut summary) = streams.summarize(connection, &exchange) else { continue };
-
-                // An error belongs to the first request whose reply does not end before it.
-                let reply_end = exchange.reply.as_ref().map(|reply| reply.bytes.end as u64);
-                let own =
-                    answer.take_if(|answer| reply_end.is_none_or(|end| end > answer.sequence));
-                summary.forged_status = own.map(|answer| answer.status.into());
-
-                // A name can reach a saved case, and a password in protobuf has no key to find.
-                let name =
-                    format!("`{}`", if is_http2 { &summary.object } else { &summary.request });
-                labels.add(&streams, stream, &exchange.request, &name);
-                if let Some(reply) = &exchange.reply {
-                    let name = format!("the reply to {name}");
-                    labels.add(&streams, reply_stream(connection), reply, &name);
-                }
-                exchanges.push(summary);
-            }
-
-            // A request that expects `100 Continue` gets its error before it is complete.
-            let last_send = streams.at(End::Sender { stream }).last();
-            cut_short.extend(last_send.copied().zip(answer.map(|answer| answer.status)));
-
-            if is_http2 && cfg!(feature = "http2") {
-                labels.add_other_frames(&streams, connection);
-            }
+    for (&stream, requests) in captured.iter() {
+        // Connection `n` has the streams `2n` and `2n + 1`. Both are decoded together, so visit
+        // each connection only once, by its requests.
+        let connection = stream / 2;
+        if stream != request_stream(connection) {
+            continue;
         }
 
-        for (index, texts) in labels.texts {
-            let text = if texts.is_empty() { PART.to_owned() } else { texts.join("; ") };
-            let connection = self.trace.transfers[index].message.stream / 2;
-            self.set_text(index, format!("#{connection} {text}"));
-            self.trace.transfers[index].mean(&mut self.trace.events, Meaning::Decoded);
+        let replies = captured.get(&reply_stream(connection)).map_or(&[][..], Vec::as_slice);
+        let decoded = decoder.decode(requests, replies);
+        let is_http2 = requests.starts_with(HTTP2_PREFACE);
+        let is_opaque = decoded.is_empty() && !is_http2 && !opaque::is_encrypted(requests);
+        if is_opaque && topology.runs_programs() {
+            opaque_texts.extend(streams.describe_opaque(stream, requests));
+            opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
         }
-        for (index, text) in opaque_texts {
-            self.set_text(index, text);
+
+        let mut answer = trace.answers.get(&(connection as usize));
+        for mut exchange in decoded {
+            // Mask before shortening, which could cut a secret in two.
+            for message in exchange.messages() {
+                SECRETS.mask(&mut message.text);
+            }
+            let Some(mut summary) = streams.summarize(connection, &exchange) else { continue };
+
+            // An error belongs to the first request whose reply does not end before it.
+            let reply_end = exchange.reply.as_ref().map(|reply| reply.bytes.end as u64);
+            let own = answer.take_if(|answer| reply_end.is_none_or(|end| end > answer.sequence));
+            summary.forged_status = own.map(|answer| answer.status.into());
+
+            // A name can reach a saved case, and a password in protobuf has no key to find.
+            let name = format!("`{}`", if is_http2 { &summary.object } else { &summary.request });
+            labels.add(&streams, stream, &exchange.request, &name);
+            if let Some(reply) = &exchange.reply {
+                let name = format!("the reply to {name}");
+                labels.add(&streams, reply_stream(connection), reply, &name);
+            }
+            exchanges.push(summary);
         }
-        for (index, status) in cut_short {
-            let transfer = &mut self.trace.transfers[index];
-            let text = match transfer.is_traced {
-                true => &mut self.trace.events[transfer.index].text,
-                false => &mut transfer.text,
-            };
-            text.insert_str(0, &format!("(not delivered, and gets {status}) "));
+
+        // A request that expects `100 Continue` gets its error before it is complete.
+        let last_send = streams.at(End::Sender { stream }).last();
+        cut_short.extend(last_send.copied().zip(answer.map(|answer| answer.status)));
+
+        if is_http2 && cfg!(feature = "http2") {
+            labels.add_other_frames(&streams, connection);
         }
-        Decoded { exchanges, names: labels.names }
     }
 
-    /// Replaces the raw bytes in a transfer's line with a decoded text.
-    pub(super) fn set_text(&mut self, index: usize, text: String) {
-        let transfer = &mut self.trace.transfers[index];
-        let events = &mut self.trace.events;
+    for (index, texts) in labels.texts {
+        let text = if texts.is_empty() { PART.to_owned() } else { texts.join("; ") };
+        let connection = trace.transfers[index].message.stream / 2;
+        set_text(trace, index, format!("#{connection} {text}"));
+        trace.transfers[index].mean(&mut trace.events, Meaning::Decoded);
+    }
+    for (index, text) in opaque_texts {
+        set_text(trace, index, text);
+    }
+    for (index, status) in cut_short {
+        let transfer = &mut trace.transfers[index];
+        let text = match transfer.is_traced {
+            true => &mut trace.events[transfer.index].text,
+            false => &mut transfer.text,
+        };
+        text.insert_str(0, &format!("(not delivered, and gets {status}) "));
+    }
+    Decoded { exchanges, names: labels.names }
+}
 
-        // A fault on one of its packets quotes raw bytes, which may have a password. Such an event
-        // has the transfer's time and reads `<fault>: <bytes>`, so quote the masked text instead.
-        let later = events.iter_mut().skip(transfer.index);
-        for event in later.take_while(|event| event.at == transfer.at) {
-            if matches!(event.what, EventKind::Fault | EventKind::Mark) && event.peer.is_some() {
-                let fault = event.text.split(": ").next().unwrap_or_default();
-                event.text = format!("{fault}: {text:.MAX_QUOTE$}");
-            }
-        }
+/// Replaces the raw bytes in a transfer's line with a decoded text.
+pub(super) fn set_text(trace: &mut Trace, index: usize, text: String) {
+    let transfer = &mut trace.transfers[index];
+    let events = &mut trace.events;
 
-        // A transfer that has no event in the trace keeps its text itself.
-        if transfer.is_traced {
-            events[transfer.index].text = text;
-        } else {
-            transfer.text = text;
+    // A fault on one of its packets quotes raw bytes, which may have a password. Such an event
+    // has the transfer's time and reads `<fault>: <bytes>`, so quote the masked text instead.
+    let later = events.iter_mut().skip(transfer.index);
+    for event in later.take_while(|event| event.at == transfer.at) {
+        if matches!(event.what, EventKind::Fault | EventKind::Mark) && event.peer.is_some() {
+            let fault = event.text.split(": ").next().unwrap_or_default();
+            event.text = format!("{fault}: {text:.MAX_QUOTE$}");
         }
+    }
+
+    // A transfer that has no event in the trace keeps its text itself.
+    if transfer.is_traced {
+        events[transfer.index].text = text;
+    } else {
+        transfer.text = text;
     }
 }

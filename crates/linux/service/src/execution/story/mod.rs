@@ -11,6 +11,7 @@
 //! - `stuck`: the awaits at which tasks wait for good
 //! - `repeats`: merges repeated file events in the trace
 //! - `transactions`: merges those of SQLite
+//! - `details`: describes preemptions, lost writes and system calls
 //! - `annotations`: adds the details that only a report needs
 //! - `fault_lengths`: the time for which each fault has really lasted
 //! - `fault_names`: names faults as the test does, and tells them from holds
@@ -20,14 +21,15 @@
 pub(super) mod annotations;
 mod cancellations;
 pub(super) mod causes;
+pub(super) mod details;
 mod fault_lengths;
 pub(super) mod fault_names;
 pub(super) mod hangups;
-mod json;
+pub(super) mod json;
 pub(super) mod logs;
 pub(super) mod messages;
 pub(super) mod records;
 pub(super) mod repeats;
 pub(super) mod start_logs;
 pub(super) mod stuck;
-mod transactions;
+pub(super) mod transactions;

@@ -1,17 +1,22 @@
 //! Adds events and the kernel's records to a run's trace, and takes them out after the run.
+//!
+//! The kernel keeps a *record* of each system call that matters, and of each fault that it injects.
+//! The trace *catches up* with those before each event of the harness's own, so that it stays in
+//! order. Every record is part of the digest, but only some become events. A send or a receive
+//! between two machines also becomes a *transfer*.
 
 use super::causes::{attribute, mark_late};
+use super::details::{describe_losses, describe_preemptions};
+use super::fault_lengths::correct_fault_lengths;
 use super::hangups::mark_resent;
 use super::repeats::{Site, merge_repeats};
 use crate::evidence::Fact;
 use crate::execution::state::State;
-use crate::execution::state::machine::Code;
 use crate::execution::state::trace::{Carrier, RunEvent, Transfer};
 use crate::scenario::event::EventData;
-use crate::scenario::faults;
 use checkers::Verdict;
 use explorer::engine::Meaning;
-use kernel::{Activity, PacketFault, Record, control};
+use kernel::{Activity, PacketFault, Record};
 use node::NodeId;
 use std::hash::Hash;
 use std::iter::from_fn;
@@ -42,141 +47,167 @@ impl State {
 
     /// Moves the kernel's pending records into the trace.
     pub(in crate::execution) fn catch_up(&mut self) {
-        let mut records = control::exchange_records(std::mem::take(&mut self.trace.spare_records));
-        if self.trace.closed.is_some() {
-            records.clear();
-        }
+        let mut records = self.trace.take_records();
         for record in records.drain(..) {
             self.add_record(record);
         }
-        self.trace.spare_records = records;
+        self.trace.recycle(records);
     }
 
-    fn add_record(&mut self, record: Record) {
-        let Record { at, machine, activity, peer, mut text, file, payload, number, .. } = record;
-        let mut json = record.json;
-        if activity == Activity::Send && peer == Some(self.body_machine()) {
-            self.collector.respond(at, at);
+    /// Adds one of the kernel's records to the digest and, if a reader wants it, to the events.
+    fn add_record(&mut self, mut record: Record) {
+        let Record { at, activity, payload, .. } = record;
+        if activity == Activity::Send && record.peer == Some(self.topology.body_machine()) {
+            self.findings.collector.respond(at, at);
         }
-        if activity == Activity::Send && peer.is_some() {
-            self.collector.add(Fact::Traffic);
+        if activity == Activity::Send && record.peer.is_some() {
+            self.findings.add(Fact::Traffic);
         }
-        let column = |id| self.column(id);
-        let (node, peer) = (column(machine), peer.and_then(column));
+
+        let node = self.topology.column(record.machine);
+        let peer = record.peer.and_then(|peer| self.topology.column(peer));
         let address = node.zip(peer).map(|(from, to)| {
             let origin = self.trace.latest_call.map_or(Origin::Boot(from.0), Origin::Call);
             Address { from, to, origin, nth: record.packet }
         });
+
         let mut origin = None;
-        let (what, syscall) = match activity {
-            Activity::Write => (EventKind::Persist, Some(Syscall::Write)),
-            Activity::Sync => (EventKind::Force, Some(Syscall::Sync)),
-            Activity::Create => (EventKind::Mark, Some(Syscall::Create)),
-            Activity::Rename => (EventKind::Mark, Some(Syscall::Rename)),
-            Activity::Unlink => (EventKind::Mark, Some(Syscall::Unlink)),
-            Activity::Send => (EventKind::Send, Some(Syscall::Send)),
-            Activity::Receive => (EventKind::Receive, None),
-            Activity::Preempt | Activity::Output => (EventKind::Mark, None),
-            Activity::Error | Activity::Hold => (EventKind::Fault, None),
+        let what = match activity {
+            Activity::Write => EventKind::Persist,
+            Activity::Sync => EventKind::Force,
+            Activity::Send => EventKind::Send,
+            Activity::Receive => EventKind::Receive,
+            Activity::Create | Activity::Rename | Activity::Unlink => EventKind::Mark,
+            Activity::Preempt | Activity::Output => EventKind::Mark,
+            Activity::Error | Activity::Hold => EventKind::Fault,
             // Unlike a hold, a stall makes correct code fail, as a pause of the receiver would.
             Activity::Stall => {
                 self.note_injection_at(at, world::FaultKind::Pause.into(), &[], false);
-                (EventKind::Fault, None)
+                EventKind::Fault
             }
             Activity::Break(id)
             | Activity::Answer(id)
             | Activity::Lookup(id)
             | Activity::FullBuffer(id) => {
                 origin = Some(Origin::Fault(id));
-                self.service.answered.extend(peer.filter(|_| activity == Activity::Answer(id)));
-                if let Some((one, other)) = node.zip(peer)
-                    && self.options.client_kind.is_system()
-                {
-                    self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
-                }
-                if let Some(peer) = record.peer {
-                    let peer = self.peer_name(peer);
-                    text = match activity {
-                        Activity::Answer(_) => format!("{text}, for {peer}{}", self.repeats_of(id)),
-                        _ => format!("connection with {peer} {text}"),
-                    };
-                }
-                (if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }, None)
+                self.add_service_fault(id, node, peer, &mut record)
             }
             Activity::Packet(fault, index) => {
                 let ends = node.into_iter().chain(peer);
-                self.driven.packet_fault_at.extend(ends.map(|end| (end, at)));
-                origin = self.add_packet_fault(address, fault, index, &mut text);
+                self.faults.packet_fault_at.extend(ends.map(|end| (end, at)));
+                origin = self.add_packet_fault(address, fault, index, &mut record.text);
                 // A story shows every `Fault` event, so random faults are marks.
-                (if origin.is_some() { EventKind::Fault } else { EventKind::Mark }, None)
+                if origin.is_some() { EventKind::Fault } else { EventKind::Mark }
             }
         };
-        // A client's calls and results are traced separately, and the test's body is not
-        // traced.
-        let is_shown = |node: &NodeId| match activity {
+
+        // A client's calls and results are traced separately, and the test's body is not traced.
+        let node = node.filter(|node| match activity {
             Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
             Activity::Break(_) | Activity::Answer(_) | Activity::Lookup(_) => true,
             Activity::Send | Activity::Receive if peer.is_none() => false,
-            _ => node.index() < self.machines.len(),
-        };
-        let (index, node) = (self.trace.events.len(), node.filter(is_shown));
-        if let Some((message, address)) = record.message.zip(address) {
-            let (is_send, is_traced) = (activity == Activity::Send, node.is_some());
-            let text = if !is_traced { text.clone() } else { String::new() };
-            if let Some(bytes) = json.take() {
-                self.trace.keep_json(Carrier::Send(self.trace.transfers.len()), bytes);
-            }
-            self.trace.transfers.push(Transfer {
-                index,
-                at,
-                is_send,
-                is_traced,
-                message,
-                text,
-                excerpt: record.excerpt,
-                address,
-                meaning: None,
-            });
-            self.note_reply();
+            _ => self.topology.is_node(*node),
+        });
+        if let Some(address) = address {
+            self.add_transfer(&mut record, address, node.is_some());
         }
+
         let Some(node) = node else {
-            return self.trace.hash(&(activity, &text, payload));
+            return self.trace.hash(&(activity, &record.text, payload));
         };
-        self.trace.sent += u64::from(what == EventKind::Send);
+        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_) | Activity::Answer(_)));
+        let event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &record.text) };
+        self.add_record_event(event, record);
+    }
+
+    /// Records that a fault on a connection or a name takes effect, and adds the peer to the
+    /// record's text. Returns the kind of its event: only its first effect counts as a fault.
+    fn add_service_fault(
+        &mut self,
+        id: u32,
+        node: Option<NodeId>,
+        peer: Option<NodeId>,
+        record: &mut Record,
+    ) -> EventKind {
+        let at = record.at;
+        let is_answer = record.activity == Activity::Answer(id);
+        self.faults.service.answered.extend(peer.filter(|_| is_answer));
+        if let Some((one, other)) = node.zip(peer)
+            && self.input.is_system()
+        {
+            self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
+        }
+
+        if let Some(peer) = record.peer {
+            let peer = self.topology.peer_name(peer);
+            record.text = match is_answer {
+                true => format!("{}, for {peer}{}", record.text, self.repeats_of(id)),
+                false => format!("connection with {peer} {}", record.text),
+            };
+        }
+        if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }
+    }
+
+    /// Takes a record's message, if it has one. `is_traced` says that its event comes next.
+    fn add_transfer(&mut self, record: &mut Record, address: Address, is_traced: bool) {
+        let Some(message) = record.message.take() else { return };
+        if let Some(bytes) = record.json.take() {
+            self.trace.keep_json(Carrier::Send(self.trace.transfers.len()), bytes);
+        }
+
+        self.trace.transfers.push(Transfer {
+            index: self.trace.events.len(),
+            at: record.at,
+            is_send: record.activity == Activity::Send,
+            is_traced,
+            message,
+            text: if is_traced { String::new() } else { record.text.clone() },
+            excerpt: record.excerpt.take(),
+            address,
+            meaning: None,
+        });
+        self.note_reply();
+    }
+
+    /// Appends the event of a record, and notes what that shows.
+    fn add_record_event(&mut self, mut event: TraceEvent, record: Record) {
+        let Record { activity, text, file, json, payload, number, .. } = record;
+        let index = self.trace.events.len();
         if let Some((bytes, file)) = json.zip(file.as_ref()) {
             self.trace.keep_json(Carrier::Write(index, file.clone()), bytes);
         }
         self.trace.records.push((index, number, file));
+
         match activity {
-            // A machine that serves a client has started.
-            Activity::Send if peer.is_some_and(|peer| peer.index() >= self.machines.len()) => {
-                self.machines[node.index()].was_ready |= self.case.is_some();
+            Activity::Send => {
+                self.trace.sent += 1;
+                // A machine that serves a client has started.
+                let is_reply = event.peer.is_some_and(|peer| !self.topology.is_node(peer));
+                self.topology[event.node].was_ready |= is_reply && !self.input.is_first_run();
             }
             Activity::Preempt => self.trace.preempted.push(index),
-            Activity::Error => self.collector.add(Fact::IoError),
-            Activity::Write => self.collector.add(Fact::DiskWrite),
+            Activity::Error => self.findings.add(Fact::IoError),
+            Activity::Write => self.findings.add(Fact::DiskWrite),
+            Activity::Stall => event.set_tag(Tag::Stall),
+            Activity::Output => {
+                event.set_tag(Tag::Log);
+                if self.waiters.awaits_output {
+                    self.notify();
+                }
+            }
             _ => {}
         }
-        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_) | Activity::Answer(_)));
-        let mut event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &text) };
-        if activity == Activity::Stall {
-            event.set_tag(Tag::Stall);
-        }
-        if activity == Activity::Output {
-            event.set_tag(Tag::Log);
-            if self.script.awaits_output {
-                self.notify();
-            }
-        }
+
         self.add(event, &(&text, payload));
-        let hold = (activity == Activity::Hold).then_some(EventData::Story(Meaning::Preemption));
-        syscall.map(EventData::Syscall).or(hold).into_iter().for_each(|data| self.trace.tag(data));
+        if let Some(data) = payload_of(activity) {
+            self.trace.tag(data);
+        }
     }
 
     /// Announces the repeats of an error reply, in its first line.
     fn repeats_of(&self, id: u32) -> String {
-        let is_first = self.service.started.get(&id).is_some_and(|fault| !fault.has_hit);
-        let fault = self.case.as_ref().and_then(|case| faults::find(case, id));
+        let is_first = self.faults.service.started().get(&id).is_some_and(|fault| !fault.has_hit);
+        let fault = self.input.service_fault(id);
         match fault.and_then(|(_, mut fault)| fault.repeats().copied()) {
             Some(repeats @ 1..) if is_first => format!(", and up to {repeats} more with 503"),
             _ => String::new(),
@@ -206,26 +237,26 @@ impl State {
         Some(Origin::Fault(self.faults.plan.fault(index).id))
     }
 
-    /// Returns whether any machine is an unmodified program.
-    pub(super) fn runs_programs(&self) -> bool {
-        self.machines.iter().any(|machine| matches!(machine.code, Some(Code::Program(_))))
-    }
-
     /// Takes the events. With `package`, each gets the line of that package which caused it, and
     /// repeated writes are merged. Call this after the run.
     pub(in crate::execution) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
-        self.correct_fault_lengths();
+        correct_fault_lengths(&mut self.trace, &self.input, &self.faults, &self.topology);
         let mut events = std::mem::take(&mut self.trace.events);
-        self.describe_preemptions(&mut events);
-        self.describe_losses(&mut events, package.is_some());
+        describe_preemptions(&self.trace, &self.input, &mut events);
+        describe_losses(&self.trace, &self.input, &mut events, package.is_some());
         let Some(package) = package else { return events };
+
         // The lines of a test are only noise, unless it is its own client.
-        let folders: &[_] =
-            if self.settings().solo { &["src", "examples", "tests"] } else { &["src", "examples"] };
+        let folders: &[_] = if self.input.settings().solo {
+            &["src", "examples", "tests"]
+        } else {
+            &["src", "examples"]
+        };
         let lines = kernel::source_lines(package, folders);
+
         // A reaction may have to connect first, which takes a round trip.
-        let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
-        let has_programs = self.runs_programs();
+        let slowest = self.input.case().map_or(0, |case| nanos(case.network.slowest));
+        let has_programs = self.topology.runs_programs();
         let is_disturbed = |event: &&RunEvent| {
             matches!(event.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
         };
@@ -234,15 +265,18 @@ impl State {
             let until = last.at;
             mark_late(&mut events, &mut self.trace.transfers, 2 * slowest + SLOW_READ, until);
         }
-        let nodes = self.machines.len();
+        let nodes = self.topology.node_count();
         let added = attribute(&mut events, &self.trace.transfers, nodes, 2 * slowest, has_programs);
+
         let mut sites = vec![None; events.len()];
         for (index, number, file) in &self.trace.records {
             let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
             events[*index].text += &line;
             sites[*index] = file.as_deref().map(|file| Site { file, line });
         }
-        let (mut added, mut merged) = (added.into_iter().peekable(), Vec::new());
+
+        let mut added = added.into_iter().peekable();
+        let mut merged = Vec::new();
         for (index, event) in events.into_iter().zip(sites).enumerate() {
             merged.extend(
                 from_fn(|| added.next_if(|entry| entry.0 == index)).map(|entry| (entry.1, None)),
@@ -265,7 +299,9 @@ impl State {
                     .then(|| TraceEvent::new(send.at, from, EventKind::Send, "").into()),
             );
             let event = &mut events[index].trace;
-            (event.peer, event.origin, event.nth) = (Some(to), Some(origin), nth);
+            event.peer = Some(to);
+            event.origin = Some(origin);
+            event.nth = nth;
         }
         events
     }
@@ -273,15 +309,25 @@ impl State {
     /// Ends the trace, if that has not happened. The run's verdict is then `verdict`.
     pub(in crate::execution) fn close_trace(&mut self, verdict: &Verdict) {
         self.catch_up();
-        self.trace.closed.get_or_insert_with(|| (kernel::now(), verdict.clone()));
+        self.trace.close(verdict);
     }
 
     fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
-        if self.trace.closed.is_some() {
-            return;
-        }
-        event.incarnation =
-            self.machines.get(event.node.index()).map_or(0, |machine| machine.incarnation);
+        event.incarnation = self.topology.get(event.node).map_or(0, |machine| machine.incarnation);
         self.trace.push(event, about);
     }
+}
+
+/// Returns what the event of an activity means to the scheduler, the shrinker or a story.
+fn payload_of(activity: Activity) -> Option<EventData> {
+    Some(match activity {
+        Activity::Write => EventData::Syscall(Syscall::Write),
+        Activity::Sync => EventData::Syscall(Syscall::Sync),
+        Activity::Create => EventData::Syscall(Syscall::Create),
+        Activity::Rename => EventData::Syscall(Syscall::Rename),
+        Activity::Unlink => EventData::Syscall(Syscall::Unlink),
+        Activity::Send => EventData::Syscall(Syscall::Send),
+        Activity::Hold => EventData::Story(Meaning::Preemption),
+        _ => return None,
+    })
 }

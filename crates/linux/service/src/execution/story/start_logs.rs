@@ -7,53 +7,53 @@
 use crate::evidence::{Fact, suspects};
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
-use node::NodeId;
+use crate::execution::state::topology::Topology;
+use crate::execution::state::trace::Trace;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// The directory with one subdirectory of logs for each test.
 const LOG_ROOT: &str = "target/tribunal/start";
 
-impl State {
-    /// Writes each machine's log, and returns the text to append to the test's error: a `note` line
-    /// for each likely cause and each note in the test's options, then a `logs` line.
-    pub(in crate::execution) fn explain_start(&self, test: &str) -> String {
-        // A failure to write the logs must not replace the error that they would explain.
-        let logs = match self.write_logs(test) {
-            Ok(directory) => directory.display().to_string(),
-            Err(error) => format!("could not be written: {error}"),
-        };
+/// Writes each machine's log, and returns the text to append to the test's error: a `note` line
+/// for each likely cause and each note in the test's options, then a `logs` line.
+pub(in crate::execution) fn explain_start(state: &State, test: &str) -> String {
+    let State { input, topology, trace, findings, .. } = state;
 
-        let mut lines = suspects(&self.collector.facts);
-        for fact in &self.collector.facts {
-            // Most programs do without such a call. One that cannot, such as one that needs
-            // `io_uring`, may crash without saying why.
-            if let Fact::Fallback(call) = fact {
-                lines += &format!(
-                    "\n  note     a program called {call}, which is not simulated and fails with \
-                     ENOSYS"
-                );
-            }
+    // A failure to write the logs must not replace the error that they would explain.
+    let logs = match write_logs(trace, topology, test) {
+        Ok(directory) => directory.display().to_string(),
+        Err(error) => format!("could not be written: {error}"),
+    };
+
+    let mut lines = suspects(findings.facts());
+    for fact in findings.facts() {
+        // Most programs do without such a call. One that cannot, such as one that needs
+        // `io_uring`, may crash without saying why.
+        if let Fact::Fallback(call) = fact {
+            lines += &format!(
+                "\n  note     a program called {call}, which is not simulated and fails with \
+                 ENOSYS"
+            );
         }
-        for note in self.options.notes.iter() {
-            lines += &format!("\n  note     {note}");
-        }
-        format!("{lines}\n  logs     {logs}")
     }
-
-    /// Writes one file for each machine, with secrets masked. Returns their directory.
-    fn write_logs(&self, test: &str) -> io::Result<PathBuf> {
-        // A test's name can be a path. Joined whole, an absolute one would replace `LOG_ROOT`.
-        let name = Path::new(test).file_name().unwrap_or_default();
-        let directory = std::path::absolute(Path::new(LOG_ROOT).join(name))?;
-        fs::create_dir_all(&directory)?;
-
-        for node in (0..self.machines.len() as u16).map(NodeId) {
-            let lines =
-                self.trace.events.iter().filter(|event| event.node == node && event.is_log());
-            let text: String = lines.map(|event| SECRETS.masked(&event.text) + "\n").collect();
-            fs::write(directory.join(format!("{}.log", self.name(node))), text)?;
-        }
-        Ok(directory)
+    for note in input.options.notes.iter() {
+        lines += &format!("\n  note     {note}");
     }
+    format!("{lines}\n  logs     {logs}")
+}
+
+/// Writes one file for each machine, with secrets masked. Returns their directory.
+fn write_logs(trace: &Trace, topology: &Topology, test: &str) -> io::Result<PathBuf> {
+    // A test's name can be a path. Joined whole, an absolute one would replace `LOG_ROOT`.
+    let name = Path::new(test).file_name().unwrap_or_default();
+    let directory = std::path::absolute(Path::new(LOG_ROOT).join(name))?;
+    fs::create_dir_all(&directory)?;
+
+    for node in topology.nodes() {
+        let lines = trace.events.iter().filter(|event| event.node == node && event.is_log());
+        let text: String = lines.map(|event| SECRETS.masked(&event.text) + "\n").collect();
+        fs::write(directory.join(format!("{}.log", topology.name(node))), text)?;
+    }
+    Ok(directory)
 }

@@ -4,7 +4,8 @@
 //! once the run is over, each closure's runtime is shut down while the kernel watches the drops.
 
 use crate::execution::machines::runtimes::SHUTDOWN_TIME;
-use crate::execution::state::{SharedRun, State};
+use crate::execution::state::SharedRun;
+use crate::execution::state::topology::Topology;
 use crate::job::Job;
 use crate::scenario::Config;
 use kernel::{DroppedFuture, ThreadDescription, Unwatched, control};
@@ -40,16 +41,17 @@ impl SharedRun {
         let mut futures = body.to_vec();
         let mut runtimes = Vec::new();
         if watch.is_ok() {
-            runtimes = self.state().dismantle_runtimes();
+            self.state().agenda.cancel(|_| true);
+            runtimes = dismantle_runtimes(&mut self.state().topology);
             kernel::sleep_until(kernel::now() + 2 * nanos(SHUTDOWN_TIME));
             futures.extend(kernel::take_dropped_futures(package));
         }
 
         let state = self.state();
         let mut text = String::new();
-        for machine in state.kernel_ids().chain([kernel::Id::TEST]) {
+        for machine in state.topology.kernel_ids().chain([kernel::Id::TEST]) {
             let tasks = Vec::from_iter(futures.iter().filter(|future| future.machine == machine));
-            text += &format_tasks(&state.peer_name(machine), &tasks);
+            text += &format_tasks(&state.topology.peer_name(machine), &tasks);
 
             // Beside its tasks, a thread that only waits for work says nothing.
             let own = threads.iter().filter(|thread| thread.machine == machine);
@@ -57,7 +59,7 @@ impl SharedRun {
             text.extend(own.filter(is_shown).map(|thread| thread.text.as_str()));
 
             if tasks.is_empty() && runtimes.contains(&machine) {
-                text += &state.explain_missing_tasks(machine);
+                text += &explain_missing_tasks(&state.topology, machine);
             }
         }
         // A program's threads are in another process, which this build says nothing about.
@@ -66,38 +68,31 @@ impl SharedRun {
     }
 }
 
-impl State {
-    pub(in crate::execution) fn is_dismantled(&self) -> bool {
-        self.machines.iter().any(|machine| machine.runtime.is_dismantled)
+/// Stops all other machines, and tells each runtime to shut down. Returns their machines.
+fn dismantle_runtimes(topology: &mut Topology) -> Vec<kernel::Id> {
+    for machine in topology.kernel_ids() {
+        control::clear_schedule(machine);
+        control::pause(machine, true);
     }
 
-    /// Stops all other machines, and tells each runtime to shut down. Returns their machines.
-    fn dismantle_runtimes(&mut self) -> Vec<kernel::Id> {
-        self.agenda.cancel(|_| true);
-        for machine in self.kernel_ids() {
-            control::clear_schedule(machine);
-            control::pause(machine, true);
-        }
-
-        let mut dismantled = Vec::new();
-        for machine in self.machines.iter_mut().filter(|machine| machine.up) {
-            let Some(waker) = machine.runtime.waker.clone() else { continue };
-            machine.runtime.is_dismantled = true;
-            control::pause(machine.id, false);
-            kernel::uninterrupted(|| waker.wake());
-            dismantled.push(machine.id);
-        }
-        dismantled
+    let mut dismantled = Vec::new();
+    for machine in topology.machines_mut().filter(|machine| machine.up) {
+        let Some(waker) = machine.runtime.waker.clone() else { continue };
+        machine.runtime.is_dismantled = true;
+        control::pause(machine.id, false);
+        kernel::uninterrupted(|| waker.wake());
+        dismantled.push(machine.id);
     }
+    dismantled
+}
 
-    fn explain_missing_tasks(&self, id: kernel::Id) -> String {
-        let machine = self.machines.iter().find(|machine| machine.id == id);
-        let why = match machine.is_some_and(|machine| machine.runtime.waker.is_some()) {
-            true => "its runtime's thread is blocked",
-            false => "none is in an unoptimized `async` block of yours, with debug information",
-        };
-        format!("\n  note     the tasks of {} are not shown, because {why}", self.peer_name(id))
-    }
+fn explain_missing_tasks(topology: &Topology, id: kernel::Id) -> String {
+    let machine = topology.machines().find(|machine| machine.id == id);
+    let why = match machine.is_some_and(|machine| machine.runtime.waker.is_some()) {
+        true => "its runtime's thread is blocked",
+        false => "none is in an unoptimized `async` block of yours, with debug information",
+    };
+    format!("\n  note     the tasks of {} are not shown, because {why}", topology.peer_name(id))
 }
 
 fn explain_unwatched(why: Unwatched) -> String {

@@ -3,78 +3,82 @@
 //! Its writes to the log, the index and the database say little to a reader. A transaction is all
 //! that one thread does to those files until the machine next releases a lock.
 
-use crate::execution::state::State;
+use crate::execution::state::input::Input;
+use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::RunEvent;
 use crate::scenario::sweep::{Effect, SideFile};
 use std::collections::{BTreeMap, BTreeSet};
 use world::parts::Tag;
 use world::{EventKind, FaultKind, TraceEvent};
 
-impl State {
-    /// Replaces the file events of SQLite. A story of a power loss keeps them, as its cause.
-    pub(in crate::execution) fn join_transactions(
-        &self,
-        events: &mut Vec<RunEvent>,
-        effects: &[Effect],
-    ) {
-        let is_power_loss = |event: &RunEvent| {
-            event.what == EventKind::Fault
-                && self.fault_kind(event) == Some(FaultKind::PowerLoss.into())
-        };
-        if self.options.requests.is_none() || events.iter().any(is_power_loss) {
-            return;
-        }
-
-        let databases = BTreeSet::from_iter(
-            effects.iter().filter_map(|effect| Some((effect.node, effect.side_file()?.0))),
-        );
-        if databases.is_empty() {
-            return;
-        }
-
-        let mut shown = BTreeSet::new();
-        let mut seen_until = BTreeMap::new();
-        let mut joined = Vec::new();
-        for event in std::mem::take(events) {
-            // An effect has the time at which its call began, and an event that of its end.
-            let begun = effects.partition_point(|effect| effect.at <= event.at);
-            let is_of_database = cause_of(&event, &effects[..begun])
-                .is_some_and(|cause| databases.contains(&(cause.node, database_of(cause))));
-            if !is_of_database {
-                joined.push(event);
-                continue;
-            }
-
-            // One event may stand for the writes of several transactions.
-            let seen = seen_until.insert(event.node, begun).unwrap_or(0);
-            for (index, effect) in effects[..begun].iter().enumerate().skip(seen) {
-                let is_log_write = effect.node == event.node
-                    && effect.label.starts_with("write")
-                    && matches!(effect.side_file(), Some((_, SideFile::Log)));
-                if is_log_write && shown.insert((effect.node, effect.thread, effect.epoch)) {
-                    joined.push(self.transaction(&event, effect, &effects[index..]));
-                }
-            }
-        }
-        *events = joined;
+/// Replaces the file events of SQLite. A story of a power loss keeps them, as its cause.
+pub(in crate::execution) fn join_transactions(
+    input: &Input,
+    topology: &Topology,
+    events: &mut Vec<RunEvent>,
+    effects: &[Effect],
+) {
+    let is_power_loss = |event: &RunEvent| {
+        event.what == EventKind::Fault
+            && input.fault_kind(event) == Some(FaultKind::PowerLoss.into())
+    };
+    if input.options.requests.is_none() || events.iter().any(is_power_loss) {
+        return;
     }
 
-    /// Returns the event for the transaction that begins with an effect, in place of a file event.
-    fn transaction(&self, replaced: &RunEvent, first: &Effect, later: &[Effect]) -> RunEvent {
-        let own =
-            later.iter().filter(|other| (other.node, other.thread) == (first.node, first.thread));
-        let clients = self.client(0)..self.client(self.clients.count());
-        let next_send = own.filter_map(|other| other.sent).next();
-        let owner = match next_send.filter(|sent| clients.contains(&sent.to)) {
-            Some(sent) => format!("for {}", self.name(sent.to)),
-            None => format!("by thread {}", first.thread),
-        };
-
-        let text = format!("a transaction to {}, {owner}", database_of(first));
-        let mut event = TraceEvent { what: EventKind::Persist, text, ..replaced.trace.clone() };
-        event.set_tag(Tag::Transaction);
-        event.into()
+    let databases = BTreeSet::from_iter(
+        effects.iter().filter_map(|effect| Some((effect.node, effect.side_file()?.0))),
+    );
+    if databases.is_empty() {
+        return;
     }
+
+    let mut shown = BTreeSet::new();
+    let mut seen_until = BTreeMap::new();
+    let mut joined = Vec::new();
+    for event in std::mem::take(events) {
+        // An effect has the time at which its call began, and an event that of its end.
+        let begun = effects.partition_point(|effect| effect.at <= event.at);
+        let is_of_database = cause_of(&event, &effects[..begun])
+            .is_some_and(|cause| databases.contains(&(cause.node, database_of(cause))));
+        if !is_of_database {
+            joined.push(event);
+            continue;
+        }
+
+        // One event may stand for the writes of several transactions.
+        let seen = seen_until.insert(event.node, begun).unwrap_or(0);
+        for (index, effect) in effects[..begun].iter().enumerate().skip(seen) {
+            let is_log_write = effect.node == event.node
+                && effect.label.starts_with("write")
+                && matches!(effect.side_file(), Some((_, SideFile::Log)));
+            if is_log_write && shown.insert((effect.node, effect.thread, effect.epoch)) {
+                joined.push(transaction(topology, &event, effect, &effects[index..]));
+            }
+        }
+    }
+    *events = joined;
+}
+
+/// Returns the event for the transaction that begins with an effect, in place of a file event.
+fn transaction(
+    topology: &Topology,
+    replaced: &RunEvent,
+    first: &Effect,
+    later: &[Effect],
+) -> RunEvent {
+    let own = later.iter().filter(|other| (other.node, other.thread) == (first.node, first.thread));
+    let clients = topology.client_range();
+    let next_send = own.filter_map(|other| other.sent).next();
+    let owner = match next_send.filter(|sent| clients.contains(&sent.to)) {
+        Some(sent) => format!("for {}", topology.name(sent.to)),
+        None => format!("by thread {}", first.thread),
+    };
+
+    let text = format!("a transaction to {}, {owner}", database_of(first));
+    let mut event = TraceEvent { what: EventKind::Persist, text, ..replaced.trace.clone() };
+    event.set_tag(Tag::Transaction);
+    event.into()
 }
 
 /// Returns the effect that a file event reports, given the effects that have begun by then.

@@ -1,0 +1,243 @@
+//! The first run of a test, which learns what its body declares.
+//!
+//! Cases can be generated only once the test's machines, workload and timing are known. So the body
+//! first runs without a case, and so without generated faults, until it starts its clients. That
+//! run also prepares the machines' disks.
+
+use super::images;
+use super::machines::setup;
+use super::run::play;
+use super::secrets::{SECRETS, Secrets};
+use super::solo::SoloTest;
+use super::state::{Body, SharedRun, State};
+use super::story::start_logs::explain_start;
+use crate::evidence::Fact;
+use crate::options::{NOON, Options};
+use crate::scenario::{FirstRun, Service};
+use checkers::{Anomaly, Verdict};
+use explorer::Expected;
+use kernel::{Config, control};
+use std::sync::OnceLock;
+use std::time::Duration;
+use world::Faults;
+
+/// Runs a test's body without faults until it starts its clients, and returns what it declares.
+///
+/// # Errors
+/// If the body ends or fails before that.
+pub(crate) fn declare(
+    name: &str,
+    body: Body<'_>,
+    options: Options,
+    deadline: Option<Duration>,
+    strace: Option<&str>,
+) -> Result<Service, String> {
+    let run = OnceLock::new();
+    let declared = configure(&options, deadline, strace)
+        .and_then(|config| simulate(body, options, config, &run))
+        .and_then(|(shared, verdict)| describe(name, &mut shared.state(), verdict));
+
+    let mut service = declared.map_err(|mut why| {
+        if let Some(state) = run.get().and_then(SharedRun::try_state)
+            && state.input.is_system()
+        {
+            why += &explain_start(&state, name);
+        }
+        SECRETS.masked(why)
+    })?;
+
+    let FirstRun { failures, facts, marks, .. } = &mut service.first_run;
+    failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
+    marks.iter_mut().for_each(|mark| SECRETS.mask(mark));
+    SECRETS.mask_facts(facts);
+    Ok(service)
+}
+
+/// Returns whether the run certainly prepares no disk. A system does that in a run of its own.
+fn has_no_setups(options: &Options) -> bool {
+    options.client_kind.is_system() && !options.only_prepares
+}
+
+/// Returns the settings with which the kernel starts the run.
+fn configure(
+    options: &Options,
+    deadline: Option<Duration>,
+    strace: Option<&str>,
+) -> Result<Config, String> {
+    for (call, error) in options.unsimulated {
+        kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
+    }
+
+    Ok(Config {
+        deadline,
+        strace: strace.map(str::to_owned),
+        mask: Secrets::for_kernel(options),
+        unsimulated: options.unsimulated,
+        snapshots: true,
+        // Setups stay at midnight, because saved cases that start then use their disks too.
+        date: options.resumes_at.or(options.date).or(has_no_setups(options).then_some(NOON)),
+        logs_host_reads: options.only_prepares,
+        extends_deadline: options.adapts_deadline,
+        // As in `time_step`, prepared disks must not depend on the revision.
+        exact_sleeps: options.only_prepares,
+        blocking_aio: options.only_prepares,
+        ..Config::default()
+    })
+}
+
+/// Runs the body, and returns its run and its verdict. `run` gets the run even if that halts.
+fn simulate(
+    body: Body<'_>,
+    options: Options,
+    config: Config,
+    run: &OnceLock<SharedRun>,
+) -> Result<(SharedRun, Verdict), String> {
+    let simulation = || {
+        let shared = run.get_or_init(|| SharedRun::new(None, options)).clone();
+        if options.may_be_solo() {
+            control::watch_for_deadlock();
+        }
+
+        let verdict = play(&shared, async { body(shared.clone()).await }, has_learned_enough);
+        conclude(&mut shared.state(), &verdict);
+        (shared, verdict)
+    };
+
+    let deadline = config.deadline;
+    let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
+        images::serve_request();
+        if let Some(deadline) = deadline {
+            paused.set_deadline(setup::time_limit(run.get(), deadline));
+        }
+    });
+    ran.map_err(|halt| setup::explain_halt(run.get(), &halt))
+}
+
+/// Returns whether the clients have started, or never will.
+fn has_learned_enough(shared: &SharedRun) -> bool {
+    let state = shared.state();
+    state.clients.workload.is_some()
+        || matches!(state.findings.verdict(), Some(Verdict::Unknown(_)))
+        || control::has_deadlocked() && state.clients.script.is_none()
+}
+
+/// Collects what only the kernel knows, before the simulation ends.
+fn conclude(state: &mut State, verdict: &Verdict) {
+    if verdict.holds() && !state.findings.has_verdict() {
+        state.clients.solo.ended_at.get_or_insert(kernel::now());
+    }
+    state.catch_up();
+    state.add_assumptions();
+    state.add_fallbacks();
+
+    // The first case also lists the calls that only clients provoke. But a failure of this run may
+    // be the consequence of one.
+    let has_failed = !state.driven.failures.is_empty() || state.findings.has_verdict();
+    if state.clients.workload.is_some() && state.startup.setups.images.is_empty() && !has_failed {
+        control::forget_missing_calls();
+    }
+}
+
+/// Takes the failures of a run whose body has ended with `verdict`.
+///
+/// # Errors
+/// If the run could not go on, and no assertion has failed before.
+fn take_failures(state: &mut State, verdict: &Verdict) -> Result<Vec<Anomaly>, String> {
+    let mut failures = std::mem::take(&mut state.driven.failures);
+
+    if let Some(Verdict::Unknown(why)) = state.findings.verdict() {
+        // A false assertion stands, although the run could not go on.
+        let is_assertion = |failure: &&mut Anomaly| failure.checker == "assertion";
+        let failure = failures.iter_mut().find(is_assertion).ok_or(why)?;
+        failure.message += &format!("\n  Then the run ended: {why}");
+
+        let workload = state.clients.workload.take().or(state.clients.script.clone());
+        state.clients.workload = Some(workload.ok_or_else(|| failure.to_string())?);
+    }
+
+    let verdicts = state.findings.verdict().into_iter().chain([verdict]);
+    failures.extend(verdicts.filter_map(Verdict::anomaly).cloned());
+    Ok(failures)
+}
+
+/// Returns when the run has started its clients or ended its last scripted call, without the time
+/// of its setups.
+fn last_call(state: &State) -> Duration {
+    let nanos = state.clients.last_call.saturating_sub(state.startup.setups.time());
+    let time = Duration::from_millis(nanos / 1_000_000);
+
+    // A system's start takes a little longer in some cases.
+    let margin = time / 4 + Duration::from_millis(5);
+    if state.input.is_system() { time + margin } else { time }
+}
+
+/// Returns what a run has declared, whose body has ended with `verdict`.
+fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, String> {
+    let options = state.input.options;
+    let mut failures = take_failures(state, &verdict)?;
+
+    let is_solo = options.may_be_solo()
+        && !state.clients.are_declared()
+        && !matches!(verdict, Verdict::Unknown(_));
+    let solo = is_solo.then(|| SoloTest::declare(state)).transpose()?;
+    if is_solo {
+        // The cases have the last word, because only they run the body on a machine of its own.
+        failures.clear();
+    }
+
+    let first_run = FirstRun {
+        host_reads: std::mem::take(&mut state.startup.setups.host_reads),
+        date: state.startup.setups.date,
+        failures,
+        facts: state.findings.facts().clone(),
+        marks: state.findings.marks().keys().cloned().collect(),
+    };
+    // The body of a Rust test goes on from the time of its setups.
+    let may_start_at_noon = has_no_setups(&options) || state.startup.setups.images.is_empty();
+    setup::keep(state);
+
+    let last_call = last_call(state);
+    let script_length = state.clients.script.as_ref().map(|_| last_call);
+    let script_length = script_length.or(solo.as_ref().map(|solo| solo.length));
+
+    // A script may fail by itself, which every case will show.
+    let script = state.clients.script.take().filter(|_| state.clients.operations().started > 0);
+    let workload = state.clients.workload.take().or(script).or(solo.map(|solo| solo.workload));
+    let workload = workload.ok_or_else(|| explain_missing_clients(verdict))?;
+
+    Ok(Service {
+        name: name.to_owned(),
+        options: options.with_recording(),
+        date: options.date.or(may_start_at_noon.then_some(NOON)),
+        groups: state.topology.groups().to_vec(),
+        varies_starts: state.driven.varies_starts || !state.input.varied().is_empty(),
+        varied: state.input.varied().to_vec(),
+        setup: if workload.clients > 0 { last_call } else { Duration::ZERO },
+        workload,
+        is_solo,
+        script_length,
+        calm_length: state.driven.calm_length,
+        idle_limit: state.driven.idle_limit,
+        reads_plan: state.driven.reads_plan,
+        faults: Faults::NONE,
+        gaps: Vec::new(),
+        calls: 0,
+        expected: Expected::Holds,
+        runs_programs: state.findings.has(&Fact::Program),
+        runs_libtest: false,
+        plan: None,
+        first_run,
+        ledger: Default::default(),
+        sweep: Default::default(),
+    })
+}
+
+fn explain_missing_clients(verdict: Verdict) -> String {
+    match verdict {
+        Verdict::Violated(anomaly) => anomaly.to_string(),
+        Verdict::Unknown(why) => why,
+        Verdict::Holds => {
+            "the test's body ended without clients: expected `trial.clients(…)` or a script".into()
+        }
+    }
+}
