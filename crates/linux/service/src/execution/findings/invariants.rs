@@ -10,6 +10,7 @@ use crate::execution::state::topology::Topology;
 use checkers::Verdict;
 use explorer::output::one_line;
 use explorer::story::time;
+use history::clip::clip;
 use node::NodeId;
 use probe::Shape;
 
@@ -66,7 +67,7 @@ impl Findings {
 
         let (subject, message) = match shape {
             Shape::Agree { key, .. } => {
-                let key = clipped(&cleaned(key));
+                let key = clip(&cleaned(key), MAX_SHOWN);
                 let other = topology.name(old.node);
                 let restart = if old.node == new.node { restart } else { "" };
                 let message = format!(
@@ -92,20 +93,15 @@ fn cleaned(text: &str) -> String {
     one_line(&crate::execution::secrets::masked(text))
 }
 
-fn clipped(text: &str) -> String {
-    let more = if text.chars().count() > MAX_SHOWN { "…" } else { "" };
-    format!("{text:.MAX_SHOWN$}{more}")
-}
-
 /// Shortens two values, and keeps their first difference.
 fn excerpts(values: [String; 2]) -> [String; 2] {
     let pairs = values[0].chars().zip(values[1].chars());
     let shared = pairs.take_while(|(one, other)| one == other).count();
     values.map(|value| match shared.checked_sub(MAX_SHOWN * 3 / 4) {
         Some(skipped @ 1..) => {
-            clipped(&String::from_iter("…".chars().chain(value.chars().skip(skipped))))
+            clip(&String::from_iter("…".chars().chain(value.chars().skip(skipped))), MAX_SHOWN)
         }
-        _ => clipped(&value),
+        _ => clip(&value, MAX_SHOWN),
     })
 }
 
