@@ -68,6 +68,7 @@ check_lint() {
     --features "$features,tests/copies,programs/stack,typecheck/programs,surface/api" -- -D warnings
   RUSTDOCFLAGS='-D warnings' cargo doc --workspace --exclude surface --no-deps --lib \
     --features "$features" --locked
+  python3 ci/tools/count_names.py "$target/doc"
 
   # The madsim engine, and the stand-ins for platforms without the simulated kernel. The flag
   # changes every crate, so this needs a directory of its own.
