@@ -43,7 +43,8 @@ pub(crate) struct TracedCall {
     pub(crate) steps: Vec<Step>,
     /// Whether it gets faults. Otherwise it is only held, so that it races with the next call.
     pub(crate) gets_faults: bool,
-    /// The time of its first request that may be repeated, as `retry` or `duplicate` says.
+    /// When its first request that may be repeated is in progress, in nanoseconds. The keys `retry`
+    /// and `duplicate` say which requests those are.
     pub(crate) repeatable: Option<Range<u64>>,
 }
 
@@ -62,6 +63,7 @@ pub(crate) struct TracedCalls {
     pub(crate) unswept: Vec<String>,
 }
 
+/// Returns a call with which a client starts the operation `op`.
 pub(crate) fn call(id: u32, at: Duration, client: u16, op: &str) -> Call<Data> {
     Call { id, at, client, to: NodeId(0), op: Data::Text(op.to_owned()) }
 }
@@ -162,6 +164,7 @@ impl Baseline {
     }
 }
 
+/// Moves a case's heal, and keeps the time from there to its end.
 fn healing_at(case: &ServiceCase, heal_at: Duration) -> ServiceCase {
     ServiceCase { heal_at, end_at: case.end_at - case.heal_at + heal_at, ..case.clone() }
 }
@@ -184,8 +187,12 @@ pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<V
     // A race depends on both functions, but a fault only on one. So each function gets faults once.
     let chosen = distinct_pairs(&preview, turns.count);
     let mut functions = BTreeSet::new();
-    let is_new_function = |id: &u32| functions.insert(function_of(&preview, *id));
-    let faulted = chosen.iter().copied().filter(is_new_function).collect();
+    let mut faulted = BTreeSet::new();
+    for &id in &chosen {
+        if functions.insert(function_of(&preview, id)) {
+            faulted.insert(id);
+        }
+    }
 
     let case = turns.case(service, first_call, &faulted);
     let run = engine.insight(&case)?;

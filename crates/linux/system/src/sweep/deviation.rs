@@ -6,9 +6,10 @@
 //!
 //! There is no case if the test does not allow the fault, or if another step has the same effect.
 //!
-//! With `[requests]`, the harness makes the calls: the swept call is a case's last, and a rival is
-//! added to race with it. Client programs make their own, so there the case has all their
-//! operations, and the rival is simply the next. `calls` decides which of those get faults.
+//! The *rival* is the call that runs during a hold. With `[requests]`, the harness makes the calls:
+//! the swept call is a case's last, and the rival is added after it. Client programs make their
+//! own, so there the case has all their operations, and the rival is simply the next. `calls`
+//! decides which of those get faults.
 
 use super::calls::{TracedCall, call};
 use super::steps::Step;
@@ -36,7 +37,12 @@ const LOSSES: [FaultKind; 3] = [FaultKind::PowerLoss, FaultKind::Crash, FaultKin
 const MARGIN: Duration = Duration::from_secs(1);
 /// The most cases that start the same two requests together. Each may miss a narrow race.
 pub(crate) const ATTEMPTS_TOGETHER: usize = 8;
-const MILLISECOND: Duration = Duration::from_millis(1);
+/// The `repeats` of an error that replaces only one message.
+const NO_REPEATS: u8 = 0;
+/// The swept call is client 0's. Its rival has a client of its own, so that it can overtake.
+const RIVAL_CLIENT: u16 = 1;
+/// How long after the start of a hold the rival starts.
+const RIVAL_DELAY: Duration = Duration::from_millis(1);
 
 /// What happens at a step.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -56,9 +62,9 @@ pub(crate) enum Deviation {
     /// The step waits until the state has settled, and then while a second copy runs. By then, a
     /// lock of the first copy may have expired.
     Stall,
-    /// The message waits until its sender gives up, and then until the state has settled. A Try
-    /// then arrives after its Cancel. This cannot replace `Stall`: a request that has timed out
-    /// promises nothing, so the loss of its update would pass.
+    /// The message waits until its sender gives up, and then until the state has settled. A
+    /// reservation may then arrive after its own cancellation. This cannot replace `Stall`: a
+    /// request that has timed out promises nothing, so the loss of its update would pass.
     Timeout,
     /// The step's connection is reset.
     Reset,
@@ -102,7 +108,11 @@ pub(crate) fn case(
 
     if let Deviation::Together(_) = deviation {
         case.calls.last_mut()?.at = traced.call.at;
-        case.nodes.iter_mut().for_each(|node| node.preempt_often(index % 2 == 1));
+        // Every other attempt has long preemptions, in which a whole request can be served.
+        let is_slow = index % 2 == 1;
+        for node in &mut case.nodes {
+            node.preempt_often(is_slow);
+        }
         return (index < ATTEMPTS_TOGETHER).then_some(case);
     }
 
@@ -131,8 +141,10 @@ pub(crate) fn case(
         }
         // A lost request is safe to repeat, however it was lost.
         Deviation::Close => None,
-        Deviation::ErrorReply if step.is_reply() => builder.answer(ErrorStatus::UNAVAILABLE, 0),
-        Deviation::ErrorReply => builder.answer(ErrorStatus::THROTTLED, 0),
+        Deviation::ErrorReply if step.is_reply() => {
+            builder.answer(ErrorStatus::UNAVAILABLE, NO_REPEATS)
+        }
+        Deviation::ErrorReply => builder.answer(ErrorStatus::THROTTLED, NO_REPEATS),
         Deviation::LastingError => builder.answer(ErrorStatus::UNAVAILABLE, OUTLASTING_REPEATS),
         Deviation::IdleReset => builder.reset_idle(),
         Deviation::Crash => builder.stop(
@@ -169,13 +181,15 @@ fn with_calls(
         // The clients' next operation is in the case already.
         (Deviation::Hold(None), None) => None,
         (Deviation::Hold(_) | Deviation::Retry, _) => return None,
+        // The others need no rival, but apply only to the calls that were chosen for faults.
         _ if traced.gets_faults => None,
         _ => return None,
     };
 
-    // The rival has a client of its own, so that it can overtake the swept call.
     let mut case = traced.case.clone();
-    case.calls.extend(rival.map(|name| call(traced.call.id + 1, traced.case.heal_at, 1, name)));
+    if let Some(name) = rival {
+        case.calls.push(call(traced.call.id + 1, traced.case.heal_at, RIVAL_CLIENT, name));
+    }
     Some(case)
 }
 
@@ -215,7 +229,12 @@ impl Builder<'_> {
             && matches!(self.service.options().available_during, "" | "none")
     }
 
-    /// Places a fault or a call `delay` after the step. With neither, holds the step that long.
+    /// Holds the step itself for this long.
+    fn anchor_hold(&mut self, edge: Edge, length: Duration) {
+        self.anchor(None, edge, length);
+    }
+
+    /// Adds an anchor that `places` a fault or a call `delay` after the step.
     fn anchor(&mut self, places: Option<Origin>, edge: Edge, delay: Duration) {
         let TracedCall { name, steps, call, .. } = self.traced;
         let Step { effect, nth, text, .. } = self.step;
@@ -246,7 +265,7 @@ impl Builder<'_> {
 
         // A message is held on its way, so that its thread can serve the other call meanwhile.
         let edge = if self.step.peer().is_some() { Edge::During } else { Edge::Before };
-        self.anchor(None, edge, length);
+        self.anchor_hold(edge, length);
         Some(length)
     }
 
@@ -258,7 +277,7 @@ impl Builder<'_> {
 
     /// Holds a reply on its way, and starts the next call.
     fn overtake_reply(&mut self) -> Option<Duration> {
-        self.anchor(None, Edge::During, HOLD);
+        self.anchor_hold(Edge::During, HOLD);
         self.start_rival(Duration::ZERO).and(Some(HOLD))
     }
 
@@ -270,7 +289,7 @@ impl Builder<'_> {
         if next.client == held.client {
             return None;
         }
-        self.anchor(Some(Origin::Call(next.id)), Edge::Before, wait + MILLISECOND);
+        self.anchor(Some(Origin::Call(next.id)), Edge::Before, wait + RIVAL_DELAY);
 
         // A call waits for its anchor only from its own time on, and only for so long. The step
         // should fall in the middle of that window. Calls with the same time are one turn of a
@@ -295,7 +314,7 @@ impl Builder<'_> {
             return None;
         }
 
-        self.anchor(None, Edge::During, wait);
+        self.anchor_hold(Edge::During, wait);
         self.anchors.last_mut()?.event.as_mut()?.awaits_close = Some(LONGEST_TIMEOUT);
         Some(wait)
     }

@@ -3,16 +3,20 @@
 //! A run without faults records each machine's *effects*, such as sends, writes and syncs. Each
 //! step costs several cases, so most effects are left out: those of clients, those that an idle
 //! system has too, and those that only continue the message or the writes before them.
+//!
+//! A *burst* is a series of effects without a long pause. A *store* is a server that others send
+//! their data to, such as a database. A machine's *epoch* counts how often it has released a file
+//! lock or emptied a file, so writes in different epochs belong to different transactions.
 
 use node::NodeId;
 use service::scenario::sweep::{Effect, Insight, SideFile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// A longer pause between two effects ends a burst, in nanoseconds.
-const BURST_GAP: u64 = 6_000_000;
+/// A longer pause between two effects ends a burst.
+const BURST_GAP_NS: u64 = 6_000_000;
 /// Sends on one connection that are closer than this are one message, such as a head and a body.
-const MESSAGE_GAP: u64 = 500_000;
+const MESSAGE_GAP_NS: u64 = 500_000;
 
 /// What a machine does in an effect, regardless of when.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +58,7 @@ impl Step {
 
     /// Returns whether it is a message to the end that has connected.
     pub(crate) fn is_reply(&self) -> bool {
+        // Connection `n` has the streams `2n`, toward the end that has connected, and `2n + 1`.
         self.effect.sent.is_some_and(|sent| sent.stream % 2 == 0)
     }
 
@@ -73,27 +78,27 @@ impl Step {
     }
 }
 
-fn effects_during(run: &Insight, time: Range<u64>) -> Vec<&Effect> {
-    run.effects.iter().filter(|effect| time.contains(&effect.at)).collect()
+fn effects_during(run: &Insight, time_ns: Range<u64>) -> Vec<&Effect> {
+    run.effects.iter().filter(|effect| time_ns.contains(&effect.at)).collect()
 }
 
 /// Returns what the machines do by themselves, in a run without calls up to this time.
-pub(crate) fn idle(run: &Insight, until: u64) -> BTreeSet<Activity> {
-    effects_during(run, run.setup_end..until).into_iter().map(Activity::of).collect()
+pub(crate) fn idle(run: &Insight, until_ns: u64) -> BTreeSet<Activity> {
+    effects_during(run, run.setup_end..until_ns).into_iter().map(Activity::of).collect()
 }
 
 /// Returns the steps within a time. The first `servers` machines have steps, and clients have none.
 pub(crate) fn find(
     run: &Insight,
-    time: Range<u64>,
+    time_ns: Range<u64>,
     idle: &BTreeSet<Activity>,
     servers: usize,
 ) -> Vec<Step> {
-    let effects = effects_during(run, time);
+    let effects = effects_during(run, time_ns);
     let mut finder = Finder::default();
     let mut counts = BTreeMap::<Activity, u32>::new();
 
-    for burst in effects.chunk_by(|earlier, later| later.at - earlier.at <= BURST_GAP) {
+    for burst in effects.chunk_by(|earlier, later| later.at - earlier.at <= BURST_GAP_NS) {
         // A burst is judged as a whole. A worker's poll is noise if it finds nothing, but the same
         // poll is a step if the job's work follows it.
         let is_idle = burst.iter().all(|effect| idle.contains(&Activity::of(effect)));
@@ -111,6 +116,7 @@ pub(crate) fn find(
         finder.writing.clear();
     }
 
+    // The decoders know further commits, such as those of a store that does not sync.
     for step in &mut finder.steps {
         let sending = step.effect.at..=step.last_effect.at;
         step.is_commit |= run.commits.iter().any(|at| sending.contains(at));
@@ -125,26 +131,7 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
         Vec::from_iter((0..steps.len()).filter(|index| selects(&steps[*index])))
     };
 
-    // SQLite commits atomically, however it syncs and copies its pages. So only the first write of
-    // each transaction counts, which is to its log. It releases a lock before the next one.
-    let logs = || steps.iter().filter_map(|step| Some((&step.effect, step.effect.side_file()?.0)));
-    let is_commit = |step: &Step| {
-        let own = &step.effect;
-        let Some((database, _)) = own.side_file() else {
-            return step.is_commit && logs().all(|(_, database)| own.file() != Some(database));
-        };
-
-        let mut same_lock = logs().filter(|(other, name)| {
-            (other.node, other.epoch, *name) == (own.node, own.epoch, database)
-        });
-        // With an exclusive lock, only syncs separate the transactions.
-        let never_unlocks = steps
-            .iter()
-            .all(|other| other.effect.node != own.node || other.effect.epoch == own.epoch);
-        let is_first = same_lock.next().is_some_and(|(first, _)| std::ptr::eq(first, own));
-        own.label.starts_with("write") && (is_first || never_unlocks && step.is_commit)
-    };
-    let mut commits = indices(&is_commit);
+    let mut commits = indices(&|step| counts_as_commit(step, steps));
     if commits.is_empty() {
         commits = match requests(steps).last() {
             Some(last_message) => vec![last_message],
@@ -157,6 +144,36 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     commits.sort_unstable();
     commits.dedup();
     commits
+}
+
+/// Returns whether one of a call's `steps` counts as a commit.
+///
+/// SQLite commits atomically, however it syncs and copies its pages. So only the first write of
+/// each transaction counts, which is to a *side file*: the journal or the log of its database.
+fn counts_as_commit(step: &Step, steps: &[Step]) -> bool {
+    let effect = &step.effect;
+    let Some(database) = database_of(effect) else {
+        // A write to the database itself only copies what its side file has committed.
+        let mut databases = steps.iter().filter_map(|other| database_of(&other.effect));
+        return step.is_commit && databases.all(|database| effect.file() != Some(database));
+    };
+
+    // SQLite releases a lock between two transactions, so each has an epoch of its own.
+    let mut on_machine =
+        steps.iter().map(|other| &other.effect).filter(|other| other.node == effect.node);
+    let first = on_machine
+        .clone()
+        .find(|other| other.epoch == effect.epoch && database_of(other) == Some(database));
+    let is_first = first.is_some_and(|first| std::ptr::eq(first, effect));
+
+    // With an exclusive lock, only syncs separate the transactions.
+    let never_unlocks = on_machine.all(|other| other.epoch == effect.epoch);
+    effect.label.starts_with("write") && (is_first || never_unlocks && step.is_commit)
+}
+
+/// Returns the SQLite database whose side file an effect uses, if it uses one.
+fn database_of(effect: &Effect) -> Option<&str> {
+    effect.side_file().map(|(database, _)| database)
 }
 
 /// Returns the indices of the messages with which a server asks another.
@@ -179,14 +196,22 @@ struct Finder {
     writing: BTreeMap<NodeId, Effect>,
     /// The machines that have synced since their last step.
     synced: BTreeSet<NodeId>,
-    /// Each machine's first read under its current lock, and that read's `nth`.
-    reads: BTreeMap<NodeId, (Effect, u32)>,
+    /// Each machine's first read under its current lock.
+    reads: BTreeMap<NodeId, Numbered>,
+}
+
+/// An effect, with its position as in [`Step::nth`].
+struct Numbered {
+    effect: Effect,
+    nth: u32,
 }
 
 impl Finder {
+    /// Handles the next effect, and adds a step if it begins one.
     fn visit(&mut self, run: &Insight, effect: &Effect, nth: u32) {
         let node = effect.node;
         let is_step = match effect.label.split(' ').next() {
+            // SQLite can rebuild the index of its log, so that file holds no data.
             _ if matches!(effect.side_file(), Some((_, SideFile::Index))) => false,
             // A crash can separate two files or two transactions, even without a sync between them.
             Some("write") => self
@@ -194,8 +219,8 @@ impl Finder {
                 .insert(node, effect.clone())
                 .is_none_or(|last| (&last.label, last.epoch) != (&effect.label, effect.epoch)),
             Some("read") => {
-                if self.reads.get(&node).is_none_or(|(first, _)| first.epoch != effect.epoch) {
-                    self.reads.insert(node, (effect.clone(), nth));
+                if self.reads.get(&node).is_none_or(|first| first.effect.epoch != effect.epoch) {
+                    self.reads.insert(node, Numbered { effect: effect.clone(), nth });
                 }
                 false
             }
@@ -217,26 +242,28 @@ impl Finder {
         };
 
         if is_step {
-            let is_near_sync = self.synced.remove(&node);
-            // Without a journal on disk, SQLite writes only once it has locked out all readers. So
-            // that step begins with its read of the same file, where a rival can still read too.
-            let read = self
-                .reads
-                .remove(&node)
-                .filter(|(read, _)| read.file() == effect.file() && read.epoch == effect.epoch);
-            let (first, first_nth) = read.unwrap_or_else(|| (effect.clone(), nth));
-
-            let text = describe(run, effect);
-            self.steps.push(Step {
-                effect: first,
-                nth: first_nth,
-                last_effect: effect.clone(),
-                last_nth: nth,
-                is_near_sync,
-                is_commit: false,
-                text,
-            });
+            self.add_step(run, effect, nth);
         }
+    }
+
+    fn add_step(&mut self, run: &Insight, effect: &Effect, nth: u32) {
+        // Without a journal on disk, SQLite writes only once it has locked out all readers. So that
+        // step begins with its read of the same file, where a rival can still read too.
+        let leads_to_effect = |read: &Numbered| {
+            read.effect.file() == effect.file() && read.effect.epoch == effect.epoch
+        };
+        let read = self.reads.remove(&effect.node).filter(leads_to_effect);
+        let first = read.unwrap_or_else(|| Numbered { effect: effect.clone(), nth });
+
+        self.steps.push(Step {
+            effect: first.effect,
+            nth: first.nth,
+            last_effect: effect.clone(),
+            last_nth: nth,
+            is_near_sync: self.synced.remove(&effect.node),
+            is_commit: false,
+            text: describe(run, effect),
+        });
     }
 
     /// Marks the steps around a sync. The last message to its machine has probably caused it.
@@ -265,7 +292,7 @@ impl Finder {
     fn extend_message(&mut self, send: &Effect, nth: u32) -> bool {
         let Some(step) = self.steps.last_mut() else { return false };
         let stream = |effect: &Effect| effect.sent.map(|sent| sent.stream);
-        if stream(&step.effect) != stream(send) || send.at - step.effect.at > MESSAGE_GAP {
+        if stream(&step.effect) != stream(send) || send.at - step.effect.at > MESSAGE_GAP_NS {
             return false;
         }
 

@@ -15,19 +15,23 @@ use service::Service;
 /// The most misses of the reads that are held.
 const MAX_MISSES: usize = 8;
 
+/// Plans both kinds of races for a scene's own write.
 pub(super) fn races(service: &Service, scenes: &Scenes, scene: &Scene) -> Vec<PlannedCase> {
     if !scene.own.is_visible || journey().reads.is_empty() {
         return Vec::new();
     }
 
+    // The request that makes all reads follows the refused ones in the list of requests.
     let reads = journey().refused_requests().end;
     let write = &scene.own.traced;
-    // The last commit would not do: that is often only the session's.
+    // Every commit is held, because the last one often only stores the user's session.
     let mut cases = at_steps(service, write, &[Hold(Some(reads))], &commits(write));
     cases.extend(held_misses(service, scenes, scene, reads).into_iter().flatten());
     cases
 }
 
+/// Plans the second kind of race: a store's reply to a cache miss is held while the write runs.
+/// Returns `None` if the runs show no cache, or if one of them fails.
 fn held_misses(
     service: &Service,
     scenes: &Scenes,
@@ -45,15 +49,23 @@ fn held_misses(
     }
 
     let cold = scenes.trace(&scenes.with_cold_caches(scene)?, &[reads], scene.settling_time)?;
-    let replies = misses(&cold, &second).filter_map(|miss| steps::reply_to(&cold.steps, miss));
+    let replies =
+        misses(&cold, &second).into_iter().filter_map(|miss| steps::reply_to(&cold.steps, miss));
     Some(at_steps(service, &cold, &[HoldReply(write)], &Vec::from_iter(replies.take(MAX_MISSES))))
 }
 
 /// Returns the requests to stores that the reads make only with a cold cache.
-fn misses<'a>(cold: &'a TracedCall, warm: &'a TracedCall) -> impl Iterator<Item = usize> {
-    let mut hits = Vec::from_iter(steps::requests(&warm.steps).map(|hit| &warm.steps[hit].text));
-    steps::requests(&cold.steps).filter(move |request| {
-        let hit = hits.iter().position(|hit| **hit == cold.steps[*request].text);
-        hit.map(|index| hits.remove(index)).is_none()
-    })
+fn misses(cold: &TracedCall, warm: &TracedCall) -> Vec<usize> {
+    let mut unmatched =
+        Vec::from_iter(steps::requests(&warm.steps).map(|request| &warm.steps[request].text));
+
+    let mut misses = Vec::new();
+    for request in steps::requests(&cold.steps) {
+        // Each request of the warm run accounts for only one equal request of the cold run.
+        match unmatched.iter().position(|text| **text == cold.steps[request].text) {
+            Some(index) => _ = unmatched.remove(index),
+            None => misses.push(request),
+        }
+    }
+    misses
 }

@@ -1,7 +1,12 @@
 //! The sweep of a journey: which writes race in which scene, and in what order.
 //!
-//! Its cases are those of `[requests]`. But there are far more of them, and most bugs are at a
-//! commit. So a campaign has three parts, and by default runs only the first:
+//! A *journey* is the recorded HTTP requests of a user's script. A write's *scene* is the state of
+//! the system just before it, and the other writes that succeed there are its *partners*.
+//! [`passes`] has an example of these terms.
+//!
+//! The *sweep* tries a fault or a *hold* (a delay) at each message and disk write of a request. A
+//! journey has far more such cases than `[requests]`, and most bugs are at a commit. So a campaign
+//! has three parts, and by default runs only the first:
 //!
 //! 1. The *first pass* has holds and faults only at commits, for a bounded number of pairs.
 //! 2. The *rest* has the other pairs, and all other steps.
@@ -51,6 +56,7 @@ enum Round {
 
 const ROUNDS: [Round; 3] = [Round::Own, Round::Later, Round::Earlier];
 
+/// The plan of a journey's cases, which grows as the campaign goes on.
 pub(crate) struct JourneySweep {
     scenes: Scenes,
     pairs: Pairs,
@@ -61,6 +67,7 @@ pub(crate) struct JourneySweep {
     jobs: usize,
 }
 
+/// A part of the plan that is made at once.
 #[derive(Default)]
 struct Stage {
     /// The partners that it has found.
@@ -87,6 +94,7 @@ impl JourneySweep {
         }
     }
 
+    /// Returns a stage of the first pass, and plans it if needed.
     fn stage(&self, service: &Service, index: usize) -> &Stage {
         let count = self.scenes.writes().len();
         self.stages[index].get_or_init(|| {
@@ -94,6 +102,7 @@ impl JourneySweep {
         })
     }
 
+    /// Plans one round in a write's scene. Returns `None` if that scene cannot be tested.
     fn plan_stage(&self, service: &Service, round: Round, write: usize) -> Option<Stage> {
         let scene = self.scenes.get(service, write).as_ref().ok()?;
         let pairs = &self.pairs.first;
@@ -102,7 +111,7 @@ impl JourneySweep {
         let partners = match round {
             Round::Own => {
                 if scene.own.is_visible {
-                    cases.extend(passes::own(service, scene));
+                    cases.extend(passes::plan_write_alone(service, scene));
                 }
                 Vec::new()
             }
@@ -111,7 +120,7 @@ impl JourneySweep {
                 Vec::new()
             }
             Round::Later => {
-                cases.extend(passes::further_own(service, scene));
+                cases.extend(passes::plan_remaining_alone(service, scene));
                 cases.extend(caches::races(service, &self.scenes, scene));
                 let mut partners = self.scenes.refused_partners(scene);
                 partners.extend(self.scenes.later_partners(scene, pairs));
@@ -145,7 +154,7 @@ impl JourneySweep {
     fn plan_until(&self, service: &Service, done: u64) -> u64 {
         let count = self.scenes.writes().len();
         loop {
-            // Another thread may be planning too, so both numbers must come from one look.
+            // Another thread may be planning too, so both numbers must come from one snapshot.
             let known = Vec::from_iter(self.known_stages());
             let cases = known.iter().map(|stage| stage.cases.len() as u64).sum();
             let next = known.len();
@@ -168,11 +177,13 @@ impl JourneySweep {
         }
     }
 
+    /// Plans the whole first pass, and returns the partners that it has found.
     fn first_partners(&self, service: &Service) -> Vec<&Partner> {
         self.plan_until(service, u64::MAX);
         self.known_stages().flat_map(|stage| &stage.partners).collect()
     }
 
+    /// Returns the cases that follow the first pass, and plans them if needed.
     fn rest(&self, service: &Service) -> &Stage {
         self.rest.get_or_init(|| {
             let first = self.first_partners(service);
@@ -191,7 +202,8 @@ impl JourneySweep {
 
             let partners = Vec::from_iter(later.into_iter().chain(earlier).flatten());
             let new = Vec::from_iter(&partners);
-            let cases = passes::rest(service, &scenes, &first, &new, self.known_cases());
+            let cases =
+                passes::plan_after_first_pass(service, &scenes, &first, &new, self.known_cases());
             Stage { partners, cases }
         })
     }
@@ -207,7 +219,8 @@ impl JourneySweep {
         rest.get((position - first) as usize).ok_or(first + rest.len() as u64)
     }
 
-    /// Returns the cases with the calls of a saved one, at each step. That needs no other scene.
+    /// Returns a case for each step and deviation of a saved case's calls. This prepares only that
+    /// case's scene, which is much faster than planning the whole sweep.
     fn cases_like(&self, service: &Service, saved: &ServiceCase) -> Option<Vec<ServiceCase>> {
         let requests = self.scenes.requests();
         let scene = self.scenes.get(service, requests.index_of(scene_of(saved)?)?).as_ref().ok()?;
@@ -256,6 +269,8 @@ impl Sweep for JourneySweep {
     }
 
     fn campaign_length(&self, service: &Service, seeds: u64) -> u64 {
+        // With 0 seeds, the test leaves the length to the sweep. A sweep without any case has
+        // nothing to test, whatever the test asks for.
         if seeds > 0 && self.plan_until(service, 0) > 0 {
             return seeds;
         }

@@ -1,7 +1,18 @@
-//! Chooses the cases of a journey's first pass, and of the rest.
+//! Chooses the cases of a journey: the few of its *first pass*, and the many that follow.
 //!
-//! The first pass holds each *commit* of a write while a second copy or a partner runs. The other
-//! write then reads the old data, which shows most lost updates with a tenth of all holds. It also
+//! A *journey* is the recorded HTTP requests of a user's script. Take one with two *writes*, `book`
+//! and then `cancel`, and with the *read* `GET /seats`:
+//!
+//! - The *scene* of `cancel` is the state of the system just before it, and `cancel` is that
+//!   scene's *own* write. Each case starts in a scene.
+//! - `book` succeeds in that scene too, so it is a *partner* there, and can race with `cancel`.
+//! - Both are *visible*, because each changes the reply to the read. A login usually is not.
+//! - A *step* of `cancel` is a message or a disk write that it causes on a server. A *commit* is a
+//!   step that makes its effect durable, such as the message `COMMIT`.
+//! - A *hold* delays a step of one write while another, its *rival*, runs from start to end.
+//!
+//! The first pass holds each commit of a write, with a second copy or a partner as the rival. The
+//! rival then reads the old data, which shows most lost updates with a tenth of all holds. It also
 //! breaks a write off at each commit, which shows work that is half done. Only a scene's own write
 //! gets faults, because each partner has a scene of its own.
 
@@ -19,13 +30,17 @@ use history::requests::Request;
 use service::Service;
 use service::scenario::ServiceCase;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The most pairs of different writes in the first pass. Seventeen writes have fewer.
 const MAX_PAIRS: usize = 150;
 /// The most commits of one write in the first pass. An import may commit each of its rows.
 pub(super) const MAX_COMMITS: usize = 12;
+/// The numbers of the attempts, for writes that start together only once.
+const FIRST_ATTEMPT: Range<usize> = 0..1;
 
+/// The faults that each step gets after the first pass.
 pub(super) const FAULTS: [Deviation; 10] =
     [Reset, Crash, IdleReset, Close, ErrorReply, LastingError, Stall, Timeout, PowerLoss, Outage];
 
@@ -38,13 +53,17 @@ pub(super) struct Pair {
 
 /// All pairs of a journey's writes.
 pub(super) struct Pairs {
+    /// The pairs that race in the first pass.
     pub(super) first: Vec<Pair>,
+    /// The pairs that race only after it.
     pub(super) left_out: Vec<Pair>,
 }
 
 impl Pairs {
-    /// Gives the first pass one pair of each two kinds of writes before it gets a second. Within
-    /// that, neighbors come first, because a script usually stays with one item for a while.
+    /// Ranks all pairs, and gives the first pass the best of them.
+    ///
+    /// Each combination of two kinds of writes gets one pair before any gets a second. Within that,
+    /// neighbors come first, because a script usually stays with one item for a while.
     pub(super) fn new(writes: &[Request]) -> Self {
         let mut counts = BTreeMap::<_, usize>::new();
         let mut ranked = Vec::new();
@@ -65,56 +84,63 @@ impl Pairs {
     }
 }
 
+/// A case that is built only when it runs: a write, and one deviation from its run without faults.
 #[derive(Clone)]
 pub(super) struct PlannedCase {
     traced: Arc<TracedCall>,
     deviation: Deviation,
-    /// An index into the call's steps.
-    step: usize,
+    placement: Placement,
 }
 
-impl PlannedCase {
-    pub(super) fn build(&self, service: &Service) -> Option<ServiceCase> {
-        deviation::case(service, &self.traced, self.deviation, self.step)
+/// What distinguishes the cases with the same write and the same deviation.
+#[derive(Clone, Copy)]
+enum Placement {
+    /// The deviation follows the whole write, so there is only one case. This is for [`Retry`].
+    AfterWrite,
+    /// The number of an attempt to race by preemptions. This is for [`Together`].
+    Attempt(usize),
+    /// An index into the write's steps. This is for all other deviations.
+    Step(usize),
+}
+
+impl Placement {
+    /// Returns the index that [`deviation::case`] takes.
+    fn index(self) -> usize {
+        match self {
+            Self::AfterWrite => 0,
+            Self::Attempt(index) | Self::Step(index) => index,
+        }
     }
 }
 
-/// Returns the first cases of a write that a read shows.
-pub(super) fn own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
-    let traced = &scene.own.traced;
-    let mut cases = at_steps(service, traced, &[Retry], &[0]);
+impl PlannedCase {
+    /// Builds the case, unless the deviation does not apply or the test does not allow it.
+    pub(super) fn build(&self, service: &Service) -> Option<ServiceCase> {
+        deviation::case(service, &self.traced, self.deviation, self.placement.index())
+    }
+}
+
+/// Plans the likeliest cases of a visible write: it races with a copy of itself, and gets faults at
+/// its commits. A campaign runs these for all writes before any other case.
+pub(super) fn plan_write_alone(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
+    let Write { traced, index, .. } = &scene.own;
+    let mut cases = Vec::from_iter(retry(service, traced));
     cases.extend(at_steps(service, traced, &[Duplicate], &commits(traced)));
-    cases.extend(at_steps(service, traced, &[Together(scene.own.index)], &[0]));
-    cases.extend(faults_at_commits(service, traced, commits(traced)));
+    cases.extend(start_together(service, traced, *index, FIRST_ATTEMPT));
+    cases.extend(faults_by_priority(service, traced, &commits(traced)));
     cases.extend(store_losses(service, traced));
     cases.extend(errors_between_services(service, traced));
     cases
 }
 
-/// Returns the other cases of a scene that need no partner.
-pub(super) fn further_own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
-    let Write { traced, index, is_visible } = &scene.own;
-    let mut cases = Vec::new();
-    if *is_visible {
-        cases.extend(at_steps(
-            service,
-            traced,
-            &[Together(*index)],
-            &attempts_together(&scene.own)[1..],
-        ));
+/// Plans the first pass's cases that need no partner, apart from those of [`plan_write_alone`].
+pub(super) fn plan_remaining_alone(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
+    let own = &scene.own;
+    let mut cases = if own.is_visible {
+        start_together(service, &own.traced, own.index, FIRST_ATTEMPT.end..attempt_count(own))
     } else {
-        // Only its replies and a lock that it leaves behind can show a bug.
-        let last_commit = Vec::from_iter(commits(traced).pop());
-        let race = if last_commit.is_empty() { Together(*index) } else { Duplicate };
-        cases.extend(at_steps(service, traced, &[Retry], &[0]));
-        cases.extend(at_steps(
-            service,
-            traced,
-            &[race],
-            &[last_commit.first().copied().unwrap_or(0)],
-        ));
-        cases.extend(faults_at_commits(service, traced, last_commit).into_iter().take(1));
-    }
+        plan_invisible_write(service, own)
+    };
 
     for traced in &scene.repeated {
         cases.extend(at_steps(service, traced, &[Duplicate], &commits(traced)));
@@ -122,9 +148,31 @@ pub(super) fn further_own(service: &Service, scene: &Scene) -> Vec<PlannedCase> 
     cases
 }
 
-/// Returns all cases that the first pass has not `done`: the commits of the `new` pairs, then the
-/// holds at other steps, and then the faults there.
-pub(super) fn rest<'a>(
+/// Plans one retry, one race with a copy and one fault for a write that is not visible. Only its
+/// replies and a lock that it leaves behind can show a bug, so it gets no more.
+fn plan_invisible_write(service: &Service, write: &Write) -> Vec<PlannedCase> {
+    let traced = &write.traced;
+    let last_commit = commits(traced).pop();
+
+    let mut cases = Vec::from_iter(retry(service, traced));
+    cases.extend(match last_commit {
+        Some(commit) => at_steps(service, traced, &[Duplicate], &[commit]),
+        None => start_together(service, traced, write.index, FIRST_ATTEMPT),
+    });
+
+    let best_fault = faults_by_priority(service, traced, last_commit.as_slice()).into_iter().next();
+    cases.extend(best_fault);
+    cases
+}
+
+/// Plans all cases that follow the first pass, in this order:
+///
+/// 1. Races at commits with the `new` partners, whose pairs the first pass has left out.
+/// 2. Races at every step, with copies, those partners, and the partners of the `first` pass.
+/// 3. Faults at every step.
+///
+/// The first pass has `done` some of those already, and they are left out.
+pub(super) fn plan_after_first_pass<'a>(
     service: &Service,
     scenes: &[&Scene],
     first: &[&Partner],
@@ -151,54 +199,73 @@ pub(super) fn rest<'a>(
         faults.extend(at_each_step(service, &own.traced, &FAULTS));
     }
 
-    let key = |case: &PlannedCase| (Arc::as_ptr(&case.traced), case.deviation, case.step);
+    let key =
+        |case: &PlannedCase| (Arc::as_ptr(&case.traced), case.deviation, case.placement.index());
     let mut seen: BTreeSet<_> = done.map(key).collect();
     let mut cases = [commits, holds, faults].concat();
     cases.retain(|case| seen.insert(key(case)));
     cases
 }
 
+/// Plans the first pass's races between a scene's own write and a partner.
+///
+/// Each of the two is held at its commits while the other runs. For example, `cancel` has read
+/// that 9 seats are free and is held, `book` stores 8, and `cancel` then overwrites that with 10.
 pub(super) fn races_at_commits(
     service: &Service,
     own: &Write,
     partner: &Write,
 ) -> Vec<PlannedCase> {
-    let are_apart = footprint::are_apart(&own.traced.steps, &partner.traced.steps);
-
-    let mut holds = Vec::new();
-    for (held, rival) in [(own, partner), (partner, own)].into_iter().filter(|_| !are_apart) {
-        // No read would show that this rival's update is lost. But it can still write old data
-        // back, which one hold shows. A link may fill a cache before any commit.
-        let mut steps = commits(&held.traced);
-        if !rival.is_visible && !journey().is_link(rival.index) {
-            steps = Vec::from_iter(steps.pop());
-        }
-        holds.extend(at_steps(service, &held.traced, &[Hold(Some(rival.index))], &steps));
+    let mut cases = Vec::new();
+    // Writes to separate tables are unlikely to interfere, so their holds follow the first pass.
+    if !footprint::are_apart(&own.traced.steps, &partner.traced.steps) {
+        cases.extend(hold_commits(service, own, partner));
+        cases.extend(hold_commits(service, partner, own));
     }
 
-    // No hold separates two uses of a variable that threads share. A server that keeps all of its
-    // data in memory has no step to hold at all.
-    let attempts = match holds.is_empty() {
-        true => attempts_together(own),
-        false => Vec::from_iter((own.is_visible && partner.is_visible).then_some(0)),
+    // The two also start together, because no hold separates two uses of a variable that threads
+    // share. A server that keeps all of its data in memory has no step to hold at all.
+    let attempts = if cases.is_empty() {
+        0..attempt_count(own)
+    } else if own.is_visible && partner.is_visible {
+        FIRST_ATTEMPT
+    } else {
+        return cases;
     };
-    [holds, at_steps(service, &own.traced, &[Together(partner.index)], &attempts)].concat()
+    cases.extend(start_together(service, &own.traced, partner.index, attempts));
+    cases
 }
 
-/// Numbers the attempts to race a write by preemptions. If its data is in the server's own memory
-/// or files, no message lies between its check and its update, so holds may not separate the two.
-fn attempts_together(write: &Write) -> Vec<usize> {
+/// Holds the commits of one write, one in each case, while a rival runs.
+fn hold_commits(service: &Service, held: &Write, rival: &Write) -> Vec<PlannedCase> {
+    let mut steps = commits(&held.traced);
+
+    // No read would show that an invisible rival's update is lost. It can still write old data
+    // back, and a hold of the last commit is enough to show that.
+    //
+    // The exception is a link: a GET that redirects, such as `/confirm?code=7`. It may copy old
+    // data into a cache during any of the holds, so it gets them all.
+    if !rival.is_visible && !journey().is_link(rival.index) {
+        steps.drain(..steps.len().saturating_sub(1));
+    }
+    at_steps(service, &held.traced, &[Hold(Some(rival.index))], &steps)
+}
+
+/// Returns how often to race a write by preemptions. If its data is in the server's own memory or
+/// files, no message lies between its check and its update, so holds may not separate the two.
+fn attempt_count(write: &Write) -> usize {
     let asks_store = steps::requests(&write.traced.steps).next().is_some();
-    Vec::from_iter(0..if write.is_visible && !asks_store { ATTEMPTS_TOGETHER } else { 1 })
+    if write.is_visible && !asks_store { ATTEMPTS_TOGETHER } else { 1 }
 }
 
-fn faults_at_commits(
+/// Plans the faults at these commits and around them, from the highest priority to the lowest.
+fn faults_by_priority(
     service: &Service,
     traced: &Arc<TracedCall>,
-    mut commits: Vec<usize>,
+    commits: &[usize],
 ) -> Vec<PlannedCase> {
     // A report shows the first case of each finding, and a later commit leaves more damage behind.
-    commits.reverse();
+    let commits = Vec::from_iter(commits.iter().rev().copied());
     let mut cases = at_steps(service, traced, &[Reset, Crash], &commits);
 
     // If the answer to a commit is lost, the server may repeat it, or undo only its other work.
@@ -208,9 +275,9 @@ fn faults_at_commits(
     // A crash just after the reply shows whether the write was durable by then. If the test allows
     // no crash, and the server has no connection to a store, a reset can only lose that reply.
     let reply = reply_to_client(traced);
-    cases.extend(at_steps(service, traced, &[PowerLoss], &reply));
+    cases.extend(at_steps(service, traced, &[PowerLoss], reply.as_slice()));
     if cases.is_empty() {
-        cases = at_steps(service, traced, &[Reset], &reply);
+        cases = at_steps(service, traced, &[Reset], reply.as_slice());
         cases.extend(at_steps(service, traced, &[Stall], &commits));
     }
     cases
@@ -219,6 +286,7 @@ fn faults_at_commits(
 /// Answers each HTTP call of one server to another with an error, before and after its effect. A
 /// read counts too, because its caller may take an error for "not found".
 fn errors_between_services(service: &Service, traced: &Arc<TracedCall>) -> Vec<PlannedCase> {
+    // Servers have the lowest ids, and clients follow.
     let is_between_servers = |index: &usize| {
         let step = &traced.steps[*index];
         step.is_answerable() && step.peer().is_some_and(|to| to.index() < traced.case.nodes.len())
@@ -239,17 +307,17 @@ fn store_losses(service: &Service, traced: &Arc<TracedCall>) -> Vec<PlannedCase>
     let commits = steps::commits(&traced.steps).into_iter();
     let stores = BTreeSet::from_iter(commits.filter_map(|commit| traced.steps[commit].peer()));
     let losses = Vec::from_iter(stores.into_iter().map(StoreLoss));
-    at_steps(service, traced, &losses, &reply_to_client(traced))
+    at_steps(service, traced, &losses, reply_to_client(traced).as_slice())
 }
 
 /// Returns the step that ends a call's reply, if it has one.
-fn reply_to_client(traced: &TracedCall) -> Vec<usize> {
+fn reply_to_client(traced: &TracedCall) -> Option<usize> {
     let is_for_client =
         |step: &steps::Step| step.peer().is_some_and(|to| to.index() >= traced.case.nodes.len());
-    Vec::from_iter(traced.steps.iter().rposition(is_for_client))
+    traced.steps.iter().rposition(is_for_client)
 }
 
-/// Returns the first and the last commits of a call.
+/// Returns the indices of a call's commits. Of too many, it keeps the first and the last ones.
 pub(super) fn commits(traced: &TracedCall) -> Vec<usize> {
     first_and_last(steps::commits(&traced.steps), MAX_COMMITS)
 }
@@ -262,6 +330,7 @@ fn first_and_last(mut steps: Vec<usize>, limit: usize) -> Vec<usize> {
     steps
 }
 
+/// Plans these deviations wherever they apply, each with its most promising steps first.
 pub(super) fn at_each_step(
     service: &Service,
     traced: &Arc<TracedCall>,
@@ -269,8 +338,13 @@ pub(super) fn at_each_step(
 ) -> Vec<PlannedCase> {
     let mut cases = Vec::new();
     for &deviation in deviations {
-        let steps = ordered_steps(service, traced, deviation).into_iter();
-        cases.extend(steps.map(|step| PlannedCase { traced: traced.clone(), deviation, step }));
+        for index in ordered_steps(service, traced, deviation) {
+            let placement = match deviation {
+                Together(_) => Placement::Attempt(index),
+                _ => Placement::Step(index),
+            };
+            cases.push(PlannedCase { traced: traced.clone(), deviation, placement });
+        }
     }
     cases
 }
@@ -284,14 +358,38 @@ pub(super) fn at_steps(
 ) -> Vec<PlannedCase> {
     let mut cases = Vec::new();
     for &deviation in deviations {
-        cases.extend(steps.iter().map(|&step| PlannedCase {
-            traced: traced.clone(),
-            deviation,
-            step,
-        }));
+        for &step in steps {
+            cases.extend(plan(service, traced, deviation, Placement::Step(step)));
+        }
     }
-    cases.retain(|case| case.build(service).is_some());
     cases
+}
+
+/// Plans a second copy of a write after the first, if callers repeat that write.
+fn retry(service: &Service, traced: &Arc<TracedCall>) -> Option<PlannedCase> {
+    plan(service, traced, Retry, Placement::AfterWrite)
+}
+
+/// Plans these attempts to start a write and the `rival` with this index at the same time.
+fn start_together(
+    service: &Service,
+    traced: &Arc<TracedCall>,
+    rival: usize,
+    attempts: Range<usize>,
+) -> Vec<PlannedCase> {
+    let attempt = |number| plan(service, traced, Together(rival), Placement::Attempt(number));
+    attempts.filter_map(attempt).collect()
+}
+
+/// Plans one case, if it can be built.
+fn plan(
+    service: &Service,
+    traced: &Arc<TracedCall>,
+    deviation: Deviation,
+    placement: Placement,
+) -> Option<PlannedCase> {
+    let case = PlannedCase { traced: traced.clone(), deviation, placement };
+    case.build(service).is_some().then_some(case)
 }
 
 #[test]

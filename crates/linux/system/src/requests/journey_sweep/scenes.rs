@@ -76,8 +76,8 @@ pub(super) struct Scenes {
 }
 
 impl Write {
-    /// Returns whether it can interfere with another write. A login that only reads cannot, but a
-    /// link may fill a cache.
+    /// Returns whether it can interfere with another write. A login that only reads cannot. A link
+    /// (a GET that redirects) can even without a commit, because it may put old data in a cache.
     pub(super) fn has_effect(&self) -> bool {
         self.is_visible || self.traced.has_commit() || journey().is_link(self.index)
     }

@@ -2,6 +2,8 @@
 //!
 //! A write that was not tested makes a pass unknown, unless `allow_unchecked` names it. One
 //! that no read shows is only listed, because nearly every journey has such a write: its login.
+//!
+//! [`passes`](super::passes) defines *scene*, *partner* and *first pass*.
 
 use super::JourneySweep;
 use super::passes::MAX_COMMITS;
@@ -34,79 +36,146 @@ enum Reach {
     All,
 }
 
+/// How far a campaign has got with the first pass.
+struct Progress<'a> {
+    sweep: &'a JourneySweep,
+    tallies: &'a Tallies,
+    /// The partners that planning has found so far.
+    partners: Vec<&'a Partner>,
+    /// The number of cases that have been planned so far.
+    length: u64,
+    /// Whether all of the first pass has been planned.
+    is_planned: bool,
+}
+
+impl<'a> Progress<'a> {
+    fn of(sweep: &'a JourneySweep, tallies: &'a Tallies) -> Self {
+        let stages = sweep.known_stages().chain(sweep.rest.get());
+        Self {
+            sweep,
+            tallies,
+            partners: stages.flat_map(|stage| &stage.partners).collect(),
+            length: sweep.known_cases().count() as u64,
+            is_planned: sweep.known_stages().count() == sweep.stages.len(),
+        }
+    }
+
+    /// Returns whether the first pass is known to have no case.
+    fn is_empty(&self) -> bool {
+        self.is_planned && self.length == 0
+    }
+
+    /// Returns whether all cases of the first pass have run.
+    fn is_complete(&self) -> bool {
+        self.is_planned && self.tallies.cases >= self.length
+    }
+
+    /// Returns how far the campaign has got with the write that has this index and name.
+    fn reach(&self, index: usize, name: &str) -> Reach {
+        // The first round has one stage for each write, with that write's own cases.
+        let own_cases = self.sweep.stages[index].get().map(|stage| stage.cases.len().max(1) as u64);
+        if self.is_complete() {
+            Reach::All
+        } else if own_cases.is_some_and(|count| self.tallies.in_scene(name) >= count) {
+            Reach::Own
+        } else {
+            Reach::None
+        }
+    }
+
+    fn row(&self, index: usize, name: &'static str, result: String) -> Row {
+        let cases = self.tallies.of(name).map(|(_, cases)| cases).sum();
+        Row { number: index + 1, name, partners: partners(index, &self.partners), cases, result }
+    }
+}
+
+/// The parts of the report.
+#[derive(Default)]
+struct Report {
+    rows: Vec<Row>,
+    /// A description of each write that could not be tested.
+    obstacles: Vec<String>,
+    /// The names of the writes whose own cases have not all run.
+    unreached: Vec<&'static str>,
+    warnings: Vec<String>,
+}
+
+impl Report {
+    /// Adds a row for each write that has a scene, and notes those that were not tested.
+    fn add_writes(&mut self, progress: &Progress<'_>, service: &Service) {
+        let scenes = &progress.sweep.scenes;
+        let allowed = service.options().allow_unchecked;
+
+        for (index, request) in scenes.writes().iter().enumerate() {
+            let name = request.name.as_str();
+            let reach = progress.reach(index, name);
+            let scene = scenes.known(index);
+
+            let is_allowed = allowed.iter().any(|entry| request.is_called(entry));
+            match scene {
+                // `allow_unchecked` excuses single writes, but not a test without any case.
+                _ if is_allowed && !progress.is_empty() => {}
+                Some(Err(obstacle)) => self.obstacles.push(describe_obstacle(name, obstacle)),
+                Some(Ok(scene)) if !scene.own.is_visible => {}
+                _ if reach == Reach::None => self.unreached.push(name),
+                _ => {}
+            }
+            self.rows.push(progress.row(index, name, result(name, scene, reach, progress.tallies)));
+        }
+    }
+
+    /// Returns the reasons why a pass would be unknown.
+    fn problems(&self, progress: &Progress<'_>) -> Vec<String> {
+        let mut problems = self.obstacles.clone();
+        if progress.is_empty() && problems.is_empty() {
+            let writes = progress.sweep.scenes.writes().iter();
+            let names = Vec::from_iter(writes.map(|write| write.name.as_str())).join(", ");
+            problems.push(format!(
+                "no read shows any write of the journey: {names}. Add a GET that works before a \
+                 write and shows its effect, such as a list, or add a `state` command"
+            ));
+        }
+        if !self.unreached.is_empty() {
+            problems.push(format!(
+                "the search ended before the cases of {}: leave out `--seeds` and `--budget` to \
+                 run the whole first pass",
+                self.unreached.join(", ")
+            ));
+        }
+        problems
+    }
+
+    /// Adds a row for each request that the script saw refused. Those run only as partners.
+    fn add_refused_requests(&mut self, progress: &Progress<'_>) {
+        for index in journey().refused_requests() {
+            let name = progress.sweep.scenes.requests().list[index].name.as_str();
+
+            let mut parts = results(name, progress.tallies);
+            if progress.is_planned && partners(index, &progress.partners).is_empty() {
+                parts.push("succeeds nowhere".to_owned());
+                self.warnings.push(describe_refusal(name, index));
+            } else if parts.is_empty() {
+                parts.push(if progress.is_complete() { "holds" } else { "not reached" }.to_owned());
+            }
+            self.rows.push(progress.row(index, name, parts.join(", ")));
+        }
+    }
+}
+
+/// Returns the report of a campaign: its table and warnings, and what keeps it from passing.
 pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies) -> Account {
-    let stages = sweep.known_stages().chain(sweep.rest.get());
-    let found = Vec::from_iter(stages.flat_map(|stage| &stage.partners));
-    let length = sweep.known_cases().count() as u64;
-    let is_planned = sweep.known_stages().count() == sweep.stages.len();
-    let is_empty = is_planned && length == 0;
-    let is_complete = is_planned && tallies.cases >= length;
+    let progress = Progress::of(sweep, tallies);
+    let Progress { length, is_planned, .. } = progress;
 
-    let mut rows = Vec::new();
-    let mut obstacles = Vec::new();
-    let mut unreached = Vec::new();
-    for (index, request) in sweep.scenes.writes().iter().enumerate() {
-        let name = request.name.as_str();
-        let own_cases = sweep.stages[index].get().map(|stage| stage.cases.len().max(1) as u64);
-        let reach = match own_cases {
-            _ if is_complete => Reach::All,
-            Some(count) if tallies.in_scene(name) >= count => Reach::Own,
-            _ => Reach::None,
-        };
-
-        let scene = sweep.scenes.known(index);
-        let is_allowed = service.options().allow_unchecked.iter().any(|own| request.is_called(own));
-        match scene {
-            _ if is_allowed && !is_empty => {}
-            Some(Err(obstacle)) => obstacles.push(describe_obstacle(name, obstacle)),
-            Some(Ok(scene)) if !scene.own.is_visible => {}
-            _ => unreached.extend((reach == Reach::None).then_some(name)),
-        }
-
-        rows.push(Row {
-            number: index + 1,
-            name,
-            partners: partners(index, &found),
-            cases: tallies.of(name).map(|(_, cases)| cases).sum(),
-            result: result(name, scene, reach, tallies),
-        });
-    }
-
-    let mut problems = obstacles.clone();
-    if is_empty && problems.is_empty() {
-        let names = Vec::from_iter(rows.iter().map(|row| row.name)).join(", ");
-        problems.push(format!(
-            "no read shows any write of the journey: {names}. Add a GET that works before a write \
-             and shows its effect, such as a list, or add a `state` command"
-        ));
-    }
-    if !unreached.is_empty() {
-        problems.push(format!(
-            "the search ended before the cases of {}: leave out `--seeds` and `--budget` to run \
-             the whole first pass",
-            unreached.join(", ")
-        ));
-    }
-
-    let mut warnings = Vec::new();
-    for index in journey().refused_requests() {
-        let name = sweep.scenes.requests().list[index].name.as_str();
-        let partners = partners(index, &found);
-        let cases = tallies.of(name).map(|(_, cases)| cases).sum();
-
-        let mut parts = results(name, tallies);
-        if partners.is_empty() && is_planned {
-            parts.push("succeeds nowhere".to_owned());
-            warnings.push(describe_refusal(name, index));
-        } else if parts.is_empty() {
-            parts.push(if is_complete { "holds" } else { "not reached" }.to_owned());
-        }
-        rows.push(Row { number: index + 1, name, partners, cases, result: parts.join(", ") });
-    }
+    let mut report = Report::default();
+    report.add_writes(&progress, service);
+    report.add_refused_requests(&progress);
+    let problems = report.problems(&progress);
+    let Report { rows, obstacles, mut warnings, .. } = report;
 
     let scenes = (0..sweep.scenes.writes().len()).filter_map(|write| sweep.scenes.known(write));
     let scenes = Vec::from_iter(scenes.flatten());
-    if is_planned && !is_empty {
+    if is_planned && !progress.is_empty() {
         let unused = sweep.scenes.unused_masks(&scenes).into_iter();
         warnings.extend(unused.map(|entry| Survey::unused_mask(entry)));
     }
@@ -118,7 +187,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
     lines.push(swept(sweep, is_planned.then_some(length), tallies));
     lines.extend(left_out(sweep, &scenes));
 
-    // The problems are printed only in place of a pass.
+    // Problems are printed only in place of a pass, so a failure shows the obstacles as warnings.
     let is_violated = |row: &Row| tallies.of(row.name).any(|(own, _)| own == CaseResult::Violated);
     if rows.iter().any(is_violated) {
         lines.extend(obstacles.iter().map(|obstacle| format!("  warning  {obstacle}")));
@@ -127,7 +196,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
     let json = serde_json::json!({
         "writes": rows,
         "first_pass": length,
-        "is_first_pass_complete": is_complete,
+        "is_first_pass_complete": progress.is_complete(),
         "pairs_left_out": sweep.pairs.left_out.len(),
         "warnings": warnings,
     });
@@ -166,6 +235,7 @@ fn results(name: &str, tallies: &Tallies) -> Vec<String> {
     parts
 }
 
+/// Returns the text of a write's column `result`. `scene` is `None` until it has been prepared.
 fn result(
     name: &str,
     scene: Option<&Result<Scene, Obstacle>>,
