@@ -349,7 +349,7 @@ impl File {
     /// Returns the workload's command if there are no machines. It is then the whole test.
     pub(crate) fn plain_command(&self) -> Option<&Script> {
         let has_machines = !self.machines.is_empty() || self.compose.is_some();
-        self.workload.as_ref()?.run.as_ref().filter(|_| !has_machines)
+        if has_machines { None } else { self.workload.as_ref()?.run.as_ref() }
     }
 
     /// Returns whether programs resolve names through DNS.

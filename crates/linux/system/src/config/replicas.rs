@@ -37,7 +37,9 @@ impl TryFrom<toml::Value> for Success {
 /// Checks those keys, and gives the commands that replace a client their checker.
 pub(super) fn apply(file: &mut File) -> Result<(), Mistake> {
     for group in file.machines.values() {
-        if let Some(count) = group.may_lose.as_ref().filter(|_| group.may_lose() >= group.count()) {
+        if let Some(count) = &group.may_lose
+            && group.may_lose() >= group.count()
+        {
             return mistake(
                 count,
                 "at least one machine must be left: lower this, or raise `count`",
@@ -92,18 +94,25 @@ fn check_operations(file: &File) -> Result<(), Mistake> {
         }
     }
 
-    if let Some(join) = workload.join.as_ref().filter(|_| workload.leave.is_none()) {
+    if let Some(join) = &workload.join
+        && workload.leave.is_none()
+    {
         return mistake(join, "`join` needs `leave`, because only a member that has left can join");
     }
     let is_alone = file.machines.get(servers).is_some_and(|group| group.count() < 2);
-    match workload.leave.as_ref().or(workload.digest.as_ref()).filter(|_| is_alone) {
-        Some(command) => mistake(command, "this needs several `servers`: raise their `count`"),
-        None => Ok(()),
+    match workload.leave.as_ref().or(workload.digest.as_ref()) {
+        Some(command) if is_alone => {
+            mistake(command, "this needs several `servers`: raise their `count`")
+        }
+        _ => Ok(()),
     }
 }
 
+/// Checks that the commands which replace a client program are complete, and have no competitor.
 fn check_commands(workload: &Workload) -> Result<(), Mistake> {
-    if let Some(add) = workload.add.as_ref().filter(|_| workload.write.is_some()) {
+    if let Some(add) = &workload.add
+        && workload.write.is_some()
+    {
         return mistake(add, "`write` tests a register, and `add` a set: keep one of them");
     }
 
@@ -134,6 +143,7 @@ fn check_commands(workload: &Workload) -> Result<(), Mistake> {
     Ok(())
 }
 
+/// Checks that `servers` names a group, and that the workload can call it.
 fn check_servers(file: &File) -> Result<(), Mistake> {
     let Some(workload) = &file.workload else { return Ok(()) };
     let Some(servers) = &workload.servers else { return Ok(()) };

@@ -24,6 +24,14 @@ pub(super) const MAX_GROUP_NAME: usize = 60;
 /// The longest name in DNS.
 const MAX_HOST_NAME: usize = 253;
 
+/// The working directory in which a script starts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Directory {
+    /// A machine's new disk, on which no relative path exists.
+    Empty,
+    HasFiles,
+}
+
 /// Returns the first mistake of a system.
 pub(super) fn check(system: &System) -> Result<(), Mistake> {
     let file = &system.file;
@@ -98,7 +106,7 @@ fn check_machines_and_workload(system: &System, workload: &Workload) -> Result<(
     let requests = declared::scripts(file);
     for script in own.into_iter().flatten().chain(replicas::commands(workload)).chain(&requests) {
         match system.workload_container {
-            Some(_) => check_script(script, false)?,
+            Some(_) => check_script(script, Directory::HasFiles)?,
             None => check_client(script)?,
         }
     }
@@ -191,8 +199,12 @@ fn check_name(group: Group<'_>) -> Result<(), Mistake> {
 /// Checks the keys with which a group's machines start.
 fn check_start(file: &File, group: Group<'_>) -> Result<(), Mistake> {
     let table = group.table;
-    table.ready.iter().try_for_each(check_ready)?;
-    table.duplicate.iter().try_for_each(check_duplicate)?;
+    if let Some(ready) = &table.ready {
+        check_ready(ready)?;
+    }
+    if let Some(duplicate) = &table.duplicate {
+        check_duplicate(duplicate)?;
+    }
 
     if let Some(other) = table.after.iter().find(|other| !file.machines.contains_key(*other)) {
         return mistake(other, format!("there is no [machines.{}]", other.get_ref()));
@@ -206,11 +218,12 @@ fn check_start(file: &File, group: Group<'_>) -> Result<(), Mistake> {
         return mistake(group.key, "this machine needs the key `run`, or an `image`");
     }
 
-    let mut is_disk_empty = table.files.is_none() && group.container.is_none();
+    let has_files = table.files.is_some() || group.container.is_some();
+    let mut directory = if has_files { Directory::HasFiles } else { Directory::Empty };
     for script in table.setup.iter().chain(&table.run).chain(&table.upgrade) {
-        check_script(script, is_disk_empty)?;
+        check_script(script, directory)?;
         // That script may have written files.
-        is_disk_empty = false;
+        directory = Directory::HasFiles;
     }
     Ok(())
 }
@@ -319,7 +332,7 @@ fn check_maelstrom(file: &File, maelstrom: &Maelstrom) -> Result<(), Mistake> {
     }
 
     match (&maelstrom.bin, &maelstrom.run) {
-        (None, Some(script)) => check_script(script, true),
+        (None, Some(script)) => check_script(script, Directory::Empty),
         (Some(bin), None) => match std::fs::metadata(shell::in_project(bin.get_ref())) {
             Ok(file) if file.is_file() && file.permissions().mode() & 0o111 != 0 => Ok(()),
             Ok(_) => mistake(bin, "this is not an executable file: use `chmod +x`, or `run`"),
@@ -329,8 +342,8 @@ fn check_maelstrom(file: &File, maelstrom: &Maelstrom) -> Result<(), Mistake> {
     }
 }
 
-/// Checks a command of the workload. An interpreter that lacks its file would fail as a client that
-/// has found a bug does.
+/// Checks a command of the workload. `python3 client.py` fails if that file is missing, and that
+/// would look like a client that has found a bug.
 fn check_client(script: &Script) -> Result<(), Mistake> {
     const INTERPRETERS: [&str; 8] =
         ["bash", "node", "perl", "php", "python", "python3", "ruby", "sh"];
@@ -344,7 +357,7 @@ fn check_client(script: &Script) -> Result<(), Mistake> {
     {
         return mistake(script, format!("there is no {path} beside this file"));
     }
-    check_script(script, false)
+    check_script(script, Directory::HasFiles)
 }
 
 /// Returns whether a shell leaves a word as it is.
@@ -353,7 +366,7 @@ fn is_plain(word: &str) -> bool {
 }
 
 /// Checks the first two words of a script: usually a program, or an interpreter and its file.
-fn check_script(script: &Script, starts_on_empty_disk: bool) -> Result<(), Mistake> {
+fn check_script(script: &Script, directory: Directory) -> Result<(), Mistake> {
     if script.get_ref().trim().is_empty() || script.get_ref().contains('\0') {
         return mistake(script, "expected a command");
     }
@@ -367,7 +380,7 @@ fn check_script(script: &Script, starts_on_empty_disk: bool) -> Result<(), Mista
 
         // A relative path starts at the machine's disk, although the file is in the project.
         let is_relative_path = Path::new(word).is_relative() && word.contains(['.', '/']);
-        if starts_on_empty_disk && is_relative_path && Path::new(word).is_file() {
+        if directory == Directory::Empty && is_relative_path && Path::new(word).is_file() {
             let path = word.trim_start_matches("./");
             return mistake(
                 script,

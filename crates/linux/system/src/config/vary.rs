@@ -59,10 +59,11 @@ pub(super) fn check(file: &File) -> Result<(), Mistake> {
         }
 
         // A machine's steps run for each value, but a whole system is prepared only once.
-        let setups = file.machines.values().flat_map(|group| &group.setup);
-        let mut setups = setups.filter(|_| file.prepare);
+        let mut setups = file.machines.values().flat_map(|group| &group.setup);
         let uses_it = |text: &str| shell::references(text).any(|used| used == name);
-        if let Some(setup) = setups.find(|setup| uses_it(setup.get_ref())) {
+        if file.prepare
+            && let Some(setup) = setups.find(|setup| uses_it(setup.get_ref()))
+        {
             let why = format!(
                 "with `prepare`, `setup` runs once for all cases, so use ${name} only in `run`"
             );

@@ -74,8 +74,8 @@ pub(super) fn merge(
 
 /// Returns the aliases of a service that its table does not have yet.
 fn further_aliases(table: &GroupTable, name: &str, all: &Services) -> BTreeSet<String> {
-    let links = all.values().flat_map(|service| &service.links).filter(|(_, to)| to == name);
-    let aliases = all[name].aliases.iter().chain(links.map(|(alias, _)| alias));
+    let links = all.values().flat_map(|service| &service.links).filter(|link| link.service == name);
+    let aliases = all[name].aliases.iter().chain(links.map(|link| &link.alias));
     let mut aliases: BTreeSet<_> = aliases.map(|alias| alias.to_lowercase()).collect();
 
     // A single machine has the service's name. Replicas are numbered, and share it as an alias.
@@ -147,7 +147,8 @@ fn docker_names(
         networks.filter_map(|key| document["networks"][key]["name"].as_str()).collect();
 
     // A link adds the numbered name even to a container that has a `container_name`.
-    let is_linked = all.values().flat_map(|service| &service.links).any(|(_, to)| to == name);
+    let is_linked =
+        all.values().flat_map(|service| &service.links).any(|link| link.service == name);
     let has_numbered_name = keys["container_name"].is_null() || is_linked;
 
     let names_of = |number: u16| {

@@ -1,4 +1,7 @@
-//! The keys of one service. Each is applied, listed as ignored, or refused.
+//! Reads the keys of one Compose service, as `docker compose config` prints them.
+//!
+//! A key is applied if the simulation can model it, listed as ignored if the service works without
+//! it, and otherwise refused. A key that is silently dropped could make a test pass wrongly.
 
 use super::Condition;
 use super::canonical::Config;
@@ -27,6 +30,7 @@ const IGNORED: &str = "\
 /// The address of the host, at which nothing answers.
 const GATEWAY: &str = "172.17.0.1";
 
+/// The settings of one service.
 #[derive(Default)]
 pub(crate) struct Service {
     /// Its settings, apart from its volumes.
@@ -37,14 +41,16 @@ pub(crate) struct Service {
     pub(crate) replicas: Option<u16>,
     pub(crate) aliases: BTreeSet<String>,
     pub(crate) address: Option<Ipv4Addr>,
-    /// The names that it uses for other services, each with that service.
-    pub(crate) links: Vec<(String, String)>,
+    pub(crate) links: Vec<Link>,
+    /// The entries of `depends_on`.
     pub(crate) needs: BTreeMap<String, Condition>,
     pub(crate) rules: Rules,
     pub(crate) stop_grace: Option<Duration>,
     /// The settings of which a saved case has hashes.
     pub(crate) hashed: BTreeMap<String, String>,
+    /// The contents of its `secrets`, by name.
     pub(crate) secrets: BTreeMap<String, String>,
+    /// The settings that have no effect, as the report names them.
     pub(crate) ignored: BTreeSet<String>,
 }
 
@@ -59,6 +65,12 @@ impl Service {
         let written = self.volumes.iter().filter(|volume| volume.is_writer);
         written.map(|volume| volume.source.as_str()).filter(|source| !source.is_empty())
     }
+}
+
+/// An entry of `links` that gives another service a further name.
+pub(crate) struct Link {
+    pub(crate) service: String,
+    pub(crate) alias: String,
 }
 
 /// A mount that other services may have too.
@@ -108,6 +120,8 @@ fn typed<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
         .or(Err("this is not in the form that `docker compose config` prints".into()))
 }
 
+/// Returns the keys of a table that set something, without extensions such as `x-common`. An empty
+/// `build` counts, because it builds the image with the defaults.
 fn fields(value: &Value) -> Result<impl Iterator<Item = (String, Value)>, String> {
     let all = typed::<BTreeMap<String, Value>>(value)?.into_iter();
     Ok(all.filter(|(key, value)| {
@@ -137,6 +151,15 @@ fn tcp_ports(entry: &Value) -> Option<RangeInclusive<u16>> {
     (entry["protocol"] != "udp").then_some(first.parse().ok()?..=last.parse().ok()?)
 }
 
+/// Returns the `build` of the first service that builds an image. Others may use that image too.
+fn build_of_image<'a>(config: &'a Config, image: &Value) -> Option<&'a Value> {
+    let builds_it = |other: &&Value| {
+        other["image"].is_string() && other["image"] == *image && !other["build"].is_null()
+    };
+    let services = config.document["services"].as_object()?;
+    services.values().find(builds_it).map(|builder| &builder["build"])
+}
+
 /// Reads a service. The error names the key that cannot work.
 pub(crate) fn read(
     config: &Config,
@@ -144,15 +167,12 @@ pub(crate) fn read(
     passed: &BTreeMap<String, String>,
 ) -> Result<Service, String> {
     let mut keys = config.document["services"][name].clone();
-    // Another service may build its image.
-    let all =
-        config.document["services"].as_object().into_iter().flat_map(|services| services.values());
-    let mut builders = all.filter(|other| other["image"].is_string() && !other["build"].is_null());
-    if let Some(builder) =
-        builders.find(|builder| builder["image"] == keys["image"] && keys["build"].is_null())
+    if keys["build"].is_null()
+        && let Some(build) = build_of_image(config, &keys["image"])
     {
-        keys["build"] = builder["build"].clone();
+        keys["build"] = build.clone();
     }
+
     let project = config.document["name"].as_str().unwrap_or("tribunal");
     let built = keys.get("build").map(|_| format!("{project}-{name}").to_lowercase());
     let image = keys["image"].as_str().map(str::to_owned).or(built);
@@ -162,6 +182,7 @@ pub(crate) fn read(
         // The image's name depends on that of the checkout's directory.
         false => Container::new(format!("built://{image}")).label(format!("of {name}")),
     };
+
     let mut reader =
         Reader { config, passed, service: Service { container, image, ..Service::default() } };
     for (key, value) in fields(&keys)? {
@@ -173,6 +194,7 @@ pub(crate) fn read(
     Ok(reader.service)
 }
 
+/// Applies keys to a service.
 struct Reader<'a> {
     config: &'a Config,
     passed: &'a BTreeMap<String, String>,
@@ -180,10 +202,12 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// Changes the container with one of its builder methods.
     fn set(&mut self, change: impl FnOnce(Container) -> Container) {
         self.service.container = change(std::mem::take(&mut self.service.container));
     }
 
+    /// Decodes a value, and passes it to a builder method of the container.
     fn set_to<T: DeserializeOwned>(
         &mut self,
         value: &Value,
@@ -192,6 +216,12 @@ impl Reader<'_> {
         typed(value).map(|value| self.set(|container| change(container, value)))
     }
 
+    /// Lists a setting as ignored.
+    fn ignore(&mut self, setting: impl Into<String>) {
+        self.service.ignored.insert(setting.into());
+    }
+
+    /// Applies one key. A key within `deploy` is written with that prefix.
     fn apply(&mut self, key: &str, value: &Value) -> Result<(), String> {
         match key {
             "image" | "profiles" => {}
@@ -207,58 +237,26 @@ impl Reader<'_> {
             "tty" | "stdin_open" => self.set(Container::open_stdin),
             "init" => self.set(Container::init),
             "read_only" => self.set(Container::read_only),
-            "environment" => {
-                let all = typed::<BTreeMap<String, Option<String>>>(value)?.into_iter();
-                for (name, value) in all {
-                    let Some(value) = value else {
-                        self.service.ignored.insert("variables without a value".into());
-                        continue;
-                    };
-                    self.set(|container| container.env(&name, &value));
-                    self.service.hashed.insert(format!("variable {name}"), value);
-                }
-            }
+            "environment" => self.environment(value)?,
             "healthcheck" => self.health_check(value)?,
-            "depends_on" => {
-                for (name, how) in typed::<BTreeMap<String, Value>>(value)? {
-                    let condition = match how["condition"].as_str() {
-                        Some("service_completed_successfully") => Condition::Completed,
-                        Some("service_healthy") if how["required"] != false => Condition::Healthy,
-                        _ => Condition::Started,
-                    };
-                    self.service.needs.insert(name, condition);
-                }
-            }
-            // `deploy` comes first, and has priority.
+            "depends_on" => self.dependencies(value)?,
+            // `deploy.restart_policy` has priority, and is applied first because keys are sorted.
             "restart" => {
                 _ = self.service.rules.restart.get_or_insert(policy(&typed::<String>(value)?))
             }
             "deploy.restart_policy" => {
-                let (condition, limit) =
-                    (value["condition"].as_str().unwrap_or("any"), &value["max_attempts"]);
+                let condition = value["condition"].as_str().unwrap_or("any");
+                let limit = &value["max_attempts"];
                 self.service.rules.restart = Some(policy(&format!("{condition}:{limit}")));
             }
-            "ports" | "expose" => {
-                for range in typed::<Vec<Value>>(value)?.iter().filter_map(tcp_ports) {
-                    self.service.rules.ports.push(range);
-                    self.set(Container::expose);
-                }
-            }
+            "ports" | "expose" => self.ports(value)?,
             "group_add" => {
                 let groups = typed::<Vec<Value>>(value)?;
                 self.set(|container| {
                     container.groups(groups.iter().map(serial_oracle::json::word))
                 });
             }
-            "extra_hosts" => {
-                for entry in typed::<Vec<String>>(value)? {
-                    let (name, address) = entry.split_once(['=', ':']).unwrap_or_default();
-                    let address =
-                        address.replace("host-gateway", GATEWAY).trim_matches(['[', ']']).parse();
-                    let address = address.or(Err("expected a name and an address"))?;
-                    self.set(|container| container.host(name, address));
-                }
-            }
+            "extra_hosts" => self.extra_hosts(value)?,
             "scale" | "deploy.replicas" => self.service.replicas = Some(typed(value)?),
             "deploy" => {
                 fields(value)?
@@ -270,52 +268,106 @@ impl Reader<'_> {
             }
             "stop_grace_period" => self.service.stop_grace = Some(duration(value)?),
             "container_name" => _ = self.service.aliases.insert(typed(value)?),
-            "hostname" => {
-                self.service
-                    .aliases
-                    .extend(Some(typed(value)?).filter(|alias| alias != "localhost"));
-                self.set_to::<String>(value, Container::hostname)?;
-            }
-            "links" => {
-                let links = typed::<Vec<String>>(value)?;
-                let named = links.iter().filter_map(|link| link.split_once(':'));
-                self.service.links.extend(named.map(|(to, name)| (name.into(), to.into())));
-            }
+            "hostname" => self.hostname(value)?,
+            "links" => self.links(value)?,
             "networks" => self.networks(value)?,
             "volumes" => {
                 typed::<Vec<_>>(value)?.into_iter().try_for_each(|volume| self.volume(volume))?
             }
-            "tmpfs" => {
-                for entry in typed::<Vec<String>>(value)? {
-                    let (path, options) = entry.split_once(':').unwrap_or((&entry, ""));
-                    self.service.ignored.extend(options.get(..1).map(|_| "tmpfs options".into()));
-                    self.set(|container| container.mount(Mount::tmpfs(path)));
-                }
-            }
+            "tmpfs" => self.tmpfs(value)?,
             "secrets" | "configs" => {
                 typed::<Vec<_>>(value)?.into_iter().try_for_each(|entry| self.file(key, entry))?;
             }
             "platform" if value.as_str().is_some_and(can_run) => {}
             "platform" => return Err(format!("only {PLATFORM} can run")),
             "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
-            "network_mode" if *value == "bridge" => {
-                _ = self.service.ignored.insert("separate networks".into())
-            }
+            "network_mode" if *value == "bridge" => self.ignore("separate networks"),
             "ipc" if ["host", "private", "shareable"].iter().any(|mode| value == mode) => {
-                _ = self.service.ignored.insert(key.into())
+                self.ignore(key);
             }
             "network_mode" | "pid" | "ipc" | "uts" => {
                 return Err("each machine has a network and processes of its own".into());
             }
-            _ if IGNORED.split(' ').any(|ignored| ignored == key) => {
-                _ = self.service.ignored.insert(key.into())
-            }
+            _ if IGNORED.split(' ').any(|ignored| ignored == key) => self.ignore(key),
             _ => return Err("this key is not supported".into()),
         }
         Ok(())
     }
 
+    fn environment(&mut self, value: &Value) -> Result<(), String> {
+        for (name, value) in typed::<BTreeMap<String, Option<String>>>(value)? {
+            let Some(value) = value else {
+                self.ignore("variables without a value");
+                continue;
+            };
+            self.set(|container| container.env(&name, &value));
+            self.service.hashed.insert(format!("variable {name}"), value);
+        }
+        Ok(())
+    }
+
+    fn dependencies(&mut self, value: &Value) -> Result<(), String> {
+        for (name, how) in typed::<BTreeMap<String, Value>>(value)? {
+            let condition = match how["condition"].as_str() {
+                Some("service_completed_successfully") => Condition::Completed,
+                // Docker starts a service even if an optional dependency is unhealthy.
+                Some("service_healthy") if how["required"] != false => Condition::Healthy,
+                _ => Condition::Started,
+            };
+            self.service.needs.insert(name, condition);
+        }
+        Ok(())
+    }
+
+    fn ports(&mut self, value: &Value) -> Result<(), String> {
+        for range in typed::<Vec<Value>>(value)?.iter().filter_map(tcp_ports) {
+            self.service.rules.ports.push(range);
+            self.set(Container::expose);
+        }
+        Ok(())
+    }
+
+    fn extra_hosts(&mut self, value: &Value) -> Result<(), String> {
+        for entry in typed::<Vec<String>>(value)? {
+            let (name, address) = entry.split_once(['=', ':']).unwrap_or_default();
+            let address = address.replace("host-gateway", GATEWAY).trim_matches(['[', ']']).parse();
+            let address = address.or(Err("expected a name and an address"))?;
+            self.set(|container| container.host(name, address));
+        }
+        Ok(())
+    }
+
+    fn hostname(&mut self, value: &Value) -> Result<(), String> {
+        let name: String = typed(value)?;
+        if name != "localhost" {
+            self.service.aliases.insert(name);
+        }
+        self.set_to::<String>(value, Container::hostname)
+    }
+
+    /// Reads the links of the form `SERVICE:ALIAS`. Any other adds no name.
+    fn links(&mut self, value: &Value) -> Result<(), String> {
+        for link in typed::<Vec<String>>(value)? {
+            if let Some((service, alias)) = link.split_once(':') {
+                self.service.links.push(Link { service: service.into(), alias: alias.into() });
+            }
+        }
+        Ok(())
+    }
+
+    fn tmpfs(&mut self, value: &Value) -> Result<(), String> {
+        for entry in typed::<Vec<String>>(value)? {
+            let (path, options) = entry.split_once(':').unwrap_or((&entry, ""));
+            if !options.is_empty() {
+                self.ignore("tmpfs options");
+            }
+            self.set(|container| container.mount(Mount::tmpfs(path)));
+        }
+        Ok(())
+    }
+
     fn health_check(&mut self, value: &Value) -> Result<(), String> {
+        // Indexing anything but a table would give nulls, and so hide the mistake.
         typed::<BTreeMap<String, Value>>(value)?;
         let time = |key: &str| {
             if value[key].is_null() { Ok(Duration::ZERO) } else { duration(&value[key]) }
@@ -327,6 +379,8 @@ impl Reader<'_> {
             start_interval: time("start_interval")?,
             retries: typed::<Option<u32>>(&value["retries"])?.unwrap_or(0),
         };
+
+        // An empty command turns off the image's check, and a missing `test` keeps it.
         let test = typed::<Option<Vec<String>>>(&value["test"])?.unwrap_or_default();
         let words = match &test[..] {
             _ if value["disable"] == true => Vec::new(),
@@ -345,12 +399,14 @@ impl Reader<'_> {
     fn networks(&mut self, value: &Value) -> Result<(), String> {
         let networks = typed::<BTreeMap<String, Option<Network>>>(value)?;
         if self.config.document["networks"].as_object().is_some_and(|all| all.len() > 1) {
-            self.service.ignored.insert("separate networks".into());
+            self.ignore("separate networks");
         }
+
         let networks: Vec<_> = networks.into_values().flatten().collect();
         self.service.aliases.extend(networks.iter().flat_map(|network| network.aliases.clone()));
         match networks.iter().filter_map(|network| network.ipv4_address).collect::<Vec<_>>()[..] {
             [] => {}
+            // The simulation assigns its own addresses from 10.1.0.0/16.
             [address] if address.octets()[..2] != [10, 1] && !address.is_loopback() => {
                 self.service.address = Some(address);
                 self.set(|container| container.address(address));
@@ -360,6 +416,7 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Adds an entry of `volumes`, unless it would reach into the host.
     fn volume(&mut self, entry: VolumeEntry) -> Result<(), String> {
         let VolumeEntry { r#type, source, target, read_only, is_implied, volume, tmpfs } = entry;
         let source = source.unwrap_or_default();
@@ -386,13 +443,15 @@ impl Reader<'_> {
             "bind" if host.exists() => (Mount::bind(&host, target), host.display().to_string()),
             // Docker creates a missing directory.
             "bind" => {
-                self.service
-                    .ignored
-                    .extend((!is_implied).then(|| format!("the missing source of {target}")));
+                if !is_implied {
+                    self.ignore(format!("the missing source of {target}"));
+                }
                 (Mount::volume(target), host.display().to_string())
             }
             "tmpfs" => {
-                self.service.ignored.extend(tmpfs.keys().map(|_| "tmpfs options".into()));
+                if !tmpfs.is_empty() {
+                    self.ignore("tmpfs options");
+                }
                 (Mount::tmpfs(target), String::new())
             }
             "volume" if volume.contains_key("subpath") => {
@@ -404,7 +463,9 @@ impl Reader<'_> {
                     .filter(|key| !definition[key].is_null());
                 let unused = keys.chain(volume.keys().map(String::as_str));
                 self.service.ignored.extend(unused.map(|key| format!("volume.{key}")));
-                // Two keys may have one name, which otherwise depends on the checkout's directory.
+
+                // Two keys with the same `name` are one volume. The first key identifies it,
+                // because the name itself may depend on the checkout's directory.
                 let mut all = self.config.document["volumes"].as_object().into_iter().flatten();
                 let first = all.find(|(_, other)| {
                     other["name"].is_string() && other["name"] == definition["name"]
@@ -425,25 +486,10 @@ impl Reader<'_> {
             Value::String(text) => u32::from_str_radix(text, radix).ok(),
             other => typed(other).ok(),
         };
-        let (definition, is_secret) = (&self.config.document[kind][&source], kind == "secrets");
-        let text = |key: &str| definition[key].as_str();
-        let bytes = match (text("file"), text("environment"), text("content")) {
-            (Some(file), ..) => std::fs::read(self.config.directory.join(file))
-                .map_err(|error| format!("{file}: {error}"))?,
-            (_, Some(name), _) if self.passed.contains_key(name) => {
-                self.passed[name].clone().into()
-            }
-            (_, Some(name), _) if self.config.dotenv.contains_key(name) => {
-                self.config.dotenv[name].clone().into()
-            }
-            (_, _, Some(content)) => content.into(),
-            (_, Some(name), _) => {
-                return Err(format!(
-                    "{source} needs a value in `.env`, or `pass_env = [{name:?}]`"
-                ));
-            }
-            _ => return Err(format!("{source} is external, so its value is unknown")),
-        };
+        let is_secret = kind == "secrets";
+        let definition = &self.config.document[kind][&source];
+        let bytes = self.content_of(&source, definition)?;
+
         let path = Path::new(if is_secret { "/run/secrets" } else { "/" })
             .join(target.unwrap_or(source.clone()));
         let value = String::from_utf8_lossy(&bytes).into_owned();
@@ -451,11 +497,14 @@ impl Reader<'_> {
             true => self.service.secrets.insert(source, value),
             false => self.service.hashed.insert(format!("config {source}"), value),
         };
-        // A config's file keeps its mode, because it may be a script.
-        let mount = match text("file").filter(|_| !is_secret) {
-            Some(file) => Mount::bind(self.config.directory.join(file), path.to_string_lossy()),
+
+        let mount = match definition["file"].as_str() {
+            // A config's file keeps its mode, because it may be a script.
+            Some(file) if !is_secret => {
+                Mount::bind(self.config.directory.join(file), path.to_string_lossy())
+            }
             // Compose ignores the mode and the owner of a file that it mounts.
-            None if text("file").is_some() => Mount::file(path.to_string_lossy(), bytes),
+            Some(_) => Mount::file(path.to_string_lossy(), bytes),
             None => {
                 let [user, group] = ["uid", "gid"].map(|key| number(key, 10).unwrap_or(0));
                 Mount::file(path.to_string_lossy(), bytes).access(
@@ -467,6 +516,26 @@ impl Reader<'_> {
         };
         self.set(|container| container.mount(mount.read_only()));
         Ok(())
+    }
+
+    /// Returns the bytes of the secret or config that is called `source`.
+    fn content_of(&self, source: &str, definition: &Value) -> Result<Vec<u8>, String> {
+        if let Some(file) = definition["file"].as_str() {
+            let path = self.config.directory.join(file);
+            return std::fs::read(path).map_err(|error| format!("{file}: {error}"));
+        }
+
+        // As in Compose, the shell's variables override those of `.env`.
+        let variable = definition["environment"].as_str();
+        let value =
+            variable.and_then(|name| self.passed.get(name).or(self.config.dotenv.get(name)));
+        match (value.map(String::as_str).or(definition["content"].as_str()), variable) {
+            (Some(text), _) => Ok(text.into()),
+            (None, Some(name)) => {
+                Err(format!("{source} needs a value in `.env`, or `pass_env = [{name:?}]`"))
+            }
+            (None, None) => Err(format!("{source} is external, so its value is unknown")),
+        }
     }
 }
 

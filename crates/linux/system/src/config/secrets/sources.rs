@@ -1,6 +1,9 @@
 //! Searches a test's whole configuration for secrets: env files, `env`, and commands.
 //!
 //! A program may load an env file by itself, so those count whether or not Compose reads them.
+//!
+//! A secret is *listed* if `pass_env` or Compose's `secrets` names it. Variables and secrets are
+//! `(name, value)` pairs, as in `std::env::vars`, and a report shows only a secret's name.
 
 use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of};
 use crate::config::System;
@@ -63,8 +66,14 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
     // A value keeps its first name, which saved signatures may have.
     let mut known = BTreeSet::from_iter(unlisted(system).into_iter().map(|(_, secret)| secret));
     known.extend(system.passed.values().chain(system.composed.secrets.values()).cloned());
-    found.retain(|(_, secret)| secret.len() >= MIN_MASKED_LEN && known.insert(secret.clone()));
-    found
+
+    let mut new = Vec::new();
+    for (name, secret) in found {
+        if secret.len() >= MIN_MASKED_LEN && known.insert(secret.clone()) {
+            new.push((name, secret));
+        }
+    }
+    new
 }
 
 /// Returns the secrets among the variables of `tribunal test -- COMMAND`, and in the env files of
@@ -92,6 +101,7 @@ pub(crate) fn of_environment(variables: &BTreeMap<OsString, OsString>) -> Vec<(S
     found
 }
 
+/// Returns the secrets in a variable. One that only has a secret's name is left out.
 fn in_variable(name: &str, value: &str) -> Vec<(String, String)> {
     let mut found = of_variable(name, value);
     found.retain(|(_, secret)| secret != value || !is_setting(name, value));
@@ -120,12 +130,14 @@ fn in_queries(command: &str) -> Vec<(String, String)> {
     found
 }
 
+/// Returns whether a word looks generated: long, with both letters and digits.
 fn is_token(word: &str) -> bool {
     word.len() >= MIN_TOKEN_LEN
         && word.contains(char::is_numeric)
         && word.contains(char::is_alphabetic)
 }
 
+/// Returns whether a value looks like an ordinary word, such as `postgres`.
 fn is_word(value: &str) -> bool {
     value.len() <= MAX_ORDINARY_LEN && value.chars().all(|c| c.is_ascii_alphabetic() || c == '_')
 }
