@@ -3,13 +3,17 @@
 //! A machine is *ready* when it can serve: its `ready` says how that shows, or else its container's
 //! health check or port does. Without any of those, it gets `startup_time`. This module also limits
 //! the faults of each machine, and [`reach`](crate::reach) reports those limits.
+//!
+//! A *group* is the machines of one table or Compose service. A *job* runs once, to its end, as a
+//! migration does. A *stock* server is a Compose service without `build:`, such as `postgres`. An
+//! *incarnation* is one process of a machine, and they are numbered from 1.
 
 mod order;
 
 use crate::assertions::Assertions;
 use crate::config::file::{File, Ready};
 use crate::config::{Group, Restarts, System};
-use crate::shell;
+use crate::shell::{self, Passed};
 use crate::template_files;
 use futures_util::future::join_all;
 use node::NodeId;
@@ -135,18 +139,23 @@ impl<'a> Machines<'a> {
 
     /// Syncs the containers' disks. Entrypoints rely on the writeback that follows within seconds.
     pub(crate) fn flush(&self) {
-        let containers = self.members.iter().filter(|member| member.group.container.is_some());
-        containers.for_each(|member| self.driver.machines().flush(member.id));
+        for member in self.members.iter().filter(|member| member.group.container.is_some()) {
+            self.driver.machines().flush(member.id);
+        }
     }
 
-    /// Waits until all are ready again. With `must_stay`, also until none fails at each start.
-    pub(crate) async fn recover(&self, must_stay: bool) {
-        let is_judged = |member: &&Member<'_>| {
-            must_stay
-                || !self.driver.recovery().is_enabled()
-                || !self.driver.machines().keeps_exiting(member.id)
+    /// Waits until all machines are ready again, and none fails soon after each start.
+    pub(crate) async fn await_all_stable(&self) {
+        join_all(self.members.iter().map(|member| self.await_ready(member))).await;
+    }
+
+    /// Waits until all machines are ready again, apart from those that keep exiting. The check of
+    /// recovery judges those, if the case has one.
+    pub(crate) async fn await_all_running(&self) {
+        let is_awaited = |member: &&Member<'_>| {
+            !self.driver.recovery().is_enabled() || !self.driver.machines().keeps_exiting(member.id)
         };
-        join_all(self.members.iter().filter(is_judged).map(|member| self.await_ready(member)))
+        join_all(self.members.iter().filter(is_awaited).map(|member| self.await_ready(member)))
             .await;
     }
 
@@ -202,7 +211,8 @@ impl<'a> Machines<'a> {
                 if member.group.table.ready.is_some() {
                     self.driver.readiness().await_listener(member.id).await;
                 }
-                self.probe(member, true).await;
+                let is_new_process = true;
+                self.probe(member, is_new_process).await;
             };
             self.driver
                 .preparation()
@@ -216,12 +226,13 @@ impl<'a> Machines<'a> {
         let Member { group, machine, .. } = member;
         self.await_dependencies(member).await;
         if group.is_job() {
-            // The jobs of a prepared system have run already.
-            return if self.is_prepared() {
-                member.ready.set(1)
+            if self.is_prepared() {
+                // The jobs of a prepared system have run already.
+                member.note_finished();
             } else {
-                self.run_job(member).await
-            };
+                self.run_job(member).await;
+            }
+            return;
         }
 
         let machines = self.driver.machines();
@@ -295,14 +306,15 @@ impl<'a> Machines<'a> {
         tokio::select! {
             biased;
             () = services.finished(*id), if services.status(*id).is_some() => {
-                return ready.set(1);
+                return member.note_finished();
             }
             () = self.probe(member, ready.get() != self.driver.machines().incarnation(*id)) => {}
         }
 
+        // A machine can give its sign of readiness, and still exit moments after each start.
         if self.driver.machines().keeps_exiting(*id) {
             let works = self.driver.poll(|| !self.driver.machines().keeps_exiting(*id));
-            if self.driver.recovery().is_enabled() && ready.get() > 0 {
+            if self.driver.recovery().is_enabled() && member.has_been_ready() {
                 // The check of the recovery decides whether the faults are to blame.
                 timeout(LIMIT, works).await.ok();
             } else {
@@ -317,9 +329,10 @@ impl<'a> Machines<'a> {
         self.driver.readiness().note_ready(*id);
     }
 
-    /// Waits for the sign that a machine is ready. `is_new` says that its process has not been yet.
-    async fn probe(&self, member: &Member<'_>, is_new: bool) {
-        let Member { id, machine, ready, group, .. } = member;
+    /// Waits for the sign that a machine is ready. A process prints its `output` only once, so that
+    /// is awaited only from a new process, which has not been ready before.
+    async fn probe(&self, member: &Member<'_>, is_new_process: bool) {
+        let Member { id, machine, group, .. } = member;
         let incarnation = || self.driver.machines().incarnation(*id);
         if group.table.ready.is_none() && group.container.is_some() {
             member.has_health.set(self.driver.readiness().await_health(*id).await);
@@ -340,10 +353,11 @@ impl<'a> Machines<'a> {
             Some(Ready::Command(script)) => {
                 machine.wait_for_command(self.command(member, script)).await
             }
-            Some(Ready::Output { output }) if is_new => {
+            Some(Ready::Output { output }) if is_new_process => {
                 self.driver.readiness().await_ready_line(*id, output).await;
             }
-            None if ready.get() == 0 && !member.has_health.get() => {
+            // Without any sign, only the first start gets a fixed time.
+            None if !member.has_been_ready() && !member.has_health.get() => {
                 sleep(self.startup_time()).await;
                 // An early crash has taken a part of that time.
                 if incarnation() > 1 && self.driver.faults().has_crashed_early() {
@@ -373,6 +387,7 @@ impl<'a> Member<'a> {
         }
         for alias in &aliases {
             machine.add_alias(alias);
+            // A fully qualified name may be written with a final dot.
             if alias.contains('.') {
                 machine.add_alias(&format!("{alias}."));
             }
@@ -407,10 +422,20 @@ impl<'a> Member<'a> {
         }
     }
 
+    fn has_been_ready(&self) -> bool {
+        self.ready.get() > 0
+    }
+
+    /// Records that its program has run to its end. Its first incarnation then counts as ready.
+    fn note_finished(&self) {
+        self.ready.set(1);
+    }
+
     /// Limits the kinds of faults that hit this machine, unless it gets all those of the test.
     fn limit_faults(&self, file: &File, driver: &Driver) {
         let usual = file.unlisted_faults().unwrap_or(service::ALL_KINDS);
         let mut kinds = match self.group.table.faults {
+            // A prepared job has run before any case, so even its own list cannot apply.
             _ if self.group.is_job() && file.prepare => Faults::NONE,
             Some(own) => own,
             None if self.group.is_job() => Faults::NONE,
@@ -419,6 +444,7 @@ impl<'a> Member<'a> {
                 driver.faults().shelter(self.id);
                 usual.without(HARSH)
             }
+            // This machine needs a limit only to exclude `new_address`, below.
             None if self.group.managed.has_fixed_address => usual,
             None => return,
         };
@@ -429,6 +455,7 @@ impl<'a> Member<'a> {
         driver.faults().limit(self.id, kinds);
     }
 
+    /// Returns whether this machine starts after the other.
     fn needs(&self, other: &Self) -> bool {
         self.group.table.after.iter().any(|name| name.get_ref() == other.group_name)
     }
@@ -442,9 +469,9 @@ pub(crate) fn with_variables(
     command: Command,
 ) -> Command {
     // A Compose file decides which of the shell's variables each service gets.
-    let gets_passed = !group.managed.is_service;
+    let passed = if group.managed.is_service { Passed::Withheld } else { Passed::Included };
     let project = driver.commands().project();
-    shell::with_variables(command, system, &group.table.env, &project, gets_passed)
+    shell::with_variables(command, system, &group.table.env, &project, passed)
 }
 
 /// Tells a command the name of its machine, that machine's position in its group, and the group.

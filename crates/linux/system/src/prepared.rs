@@ -109,7 +109,7 @@ fn encode(prepared: &Prepared, began: Duration) -> Option<String> {
     Some(line)
 }
 
-/// Returns the disks of the test with this name, if it has a step that runs a program.
+/// Returns the description and the bytes of a test's disks, or `None` if it has no step.
 pub(crate) fn obtain(
     name: &str,
     system: &System,

@@ -96,7 +96,7 @@ pub(crate) fn program(system: &System, own: &Variables, executable: &Path) -> Co
     command.env("PATH", path + DEFAULT_PATH).env("LANG", "C.UTF-8");
     // Without this, ICU reads every time zone to find the local one.
     command.env("TZ", "UTC");
-    with_variables(command, system, own, project(), true)
+    with_variables(command, system, own, project(), Passed::Included)
 }
 
 /// Returns the words of a script that needs no shell.
@@ -108,29 +108,38 @@ pub(crate) fn plain_words(script: &str) -> Option<Vec<String>> {
 /// Returns a command that runs a script in a container, without the variables of the file.
 pub(crate) fn in_container(container: &Container, script: &str) -> Command {
     let lacks_shell = find_image(container).is_some_and(|image| !image.has_shell);
-    let words = plain_words(script).filter(|_| lacks_shell);
+    let words = if lacks_shell { plain_words(script) } else { None };
     let words = words.unwrap_or_else(|| ["/bin/sh", "-c", script].map(String::from).into());
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]);
     command
 }
 
-/// Adds the variables that every command has, which sees the file's directory at `project`.
-/// `gets_passed` says whether it also has those of `pass_env`.
+/// Whether a command gets the shell's variables that `pass_env` names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Passed {
+    Included,
+    Withheld,
+}
+
+/// Adds the variables that every command has. `project` is the path at which the command sees the
+/// file's directory, and `own` overrides the file's variables.
 pub(crate) fn with_variables(
     mut command: Command,
     system: &System,
     own: &Variables,
     project: &Path,
-    gets_passed: bool,
+    passed: Passed,
 ) -> Command {
     command.env(PROJECT, project);
     // A crash would lose buffered output, and no cache outlives its case.
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
 
     // A later entry replaces an earlier one of the same name.
+    if passed == Passed::Included {
+        command.envs(&system.passed);
+    }
     let variables = system.file.env.iter().chain(own);
-    command.envs(system.passed.iter().filter(|_| gets_passed));
     command.envs(
         variables.map(|(name, value)| (name.get_ref(), expand(value, project, &system.passed))),
     );

@@ -79,6 +79,7 @@ fn run_exec(name: &str, system: Result<System, Error>, exec: &Exec) -> i32 {
     })
 }
 
+/// One `tribunal.toml`, as the runner sees it.
 struct Test {
     name: String,
     /// A file that cannot be loaded is still a test, which fails with that error.
@@ -100,7 +101,7 @@ impl Test {
         test_runner::print(&format!("warning: {}: {warning}", self.name));
     }
 
-    /// Returns the prepared disks, if the system has any.
+    /// Returns the description and the bytes of the prepared disks, if the system has any.
     fn prepare(
         &self,
         system: &System,
@@ -120,6 +121,7 @@ impl Test {
         Ok(disks)
     }
 
+    /// Gives a service the sweep of its recorded journey.
     fn add_journey_sweep(
         &self,
         service: &mut Service,
@@ -177,6 +179,7 @@ fn show_start(name: &str, system: &System, tick: u64) {
     test_runner::print(&line);
 }
 
+/// Runs one case. This is the body of the service's trial.
 async fn body(system: &System, trial: Trial) -> Verdict {
     play(system, &trial, &Driver::new(&trial, &REPORT_FILES), &Assertions::default()).await
 }
@@ -190,7 +193,9 @@ pub(crate) async fn play(
 ) -> Verdict {
     let file = &system.file;
     vary::choose(system, driver);
-    file.marks.iter().for_each(|id| driver.evidence().add_fact(Fact::Required(id.clone())));
+    for mark in &file.marks {
+        driver.evidence().add_fact(Fact::Required(mark.clone()));
+    }
 
     let run = async {
         if let Some((workload, script)) = file.workload.as_ref().zip(file.plain_command()) {
@@ -262,6 +267,7 @@ impl test_runner::Test for Test {
         built.map_err(|error| Error::Invalid(masked(&format!("{}: {error}", self.name))))
     }
 
+    /// Loads the images, prepares the disks and makes the first run. Then lets `work` search.
     fn with_subject(
         &self,
         budget: Budget,
@@ -283,7 +289,7 @@ impl test_runner::Test for Test {
             loud,
             strace: test_runner::overrides::strace(),
             // The kinds that one machine lists must not spread to those without a list.
-            unlisted_faults: file.unlisted_faults().filter(|_| chosen.is_none()),
+            unlisted_faults: if chosen.is_none() { file.unlisted_faults() } else { None },
         };
         let disks = self.prepare(system, &limits)?;
 
@@ -302,8 +308,10 @@ impl test_runner::Test for Test {
         let (mut service, engine) =
             ticking(PROGRESS_INTERVAL, |tick| show_start(name, system, tick), first_run)?;
 
-        if let Some(judge) = judge.clone().filter(|_| self.is_journey()) {
-            self.add_journey_sweep(&mut service, engine.clone(), judge, &budget);
+        if self.is_journey()
+            && let Some(judge) = &judge
+        {
+            self.add_journey_sweep(&mut service, engine.clone(), judge.clone(), &budget);
         } else if has_sweep {
             let sweep = SystemSweep::new(engine.clone(), judge, service.options());
             service.sweep = Some(Box::new(sweep));
@@ -318,7 +326,8 @@ impl test_runner::Test for Test {
         engine.set_service(&service);
 
         let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
-        // A copy of the file that runs a fixed release then tries the same seeds.
+        // The seeds do not depend on the file's name. A copy of the file, such as one that runs a
+        // release with a fix, then tries the same ones.
         let campaign = budget.campaign.or(Some(explorer::campaign_of("tribunal.toml")));
         work(&Trials::new(&service, narrow.clone()), Budget { narrow, campaign, ..budget });
         Ok(())

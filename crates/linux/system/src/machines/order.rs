@@ -2,7 +2,7 @@
 //!
 //! By default a machine waits until its dependencies are *ready*, that is, able to serve. A Compose
 //! file's `depends_on` has a *condition* instead: the dependency has started, is healthy, or has
-//! completed. The first two can hold before it is ready. Honouring them finds services that fail
+//! completed. The first two can hold before it is ready. Honoring them finds services that fail
 //! when Docker starts them early, such as a server that connects to its database only once.
 //!
 //! A *job* is a machine whose program runs to its end, such as a migration. It counts as ready when
@@ -47,9 +47,8 @@ impl Machines<'_> {
     /// Waits until each dependency of a machine is ready, or meets its condition.
     pub(super) async fn await_dependencies(&self, member: &Member<'_>) {
         let driver = self.driver;
-        // `ready` is the incarnation that was last ready, counted from 1.
         let unready =
-            || self.members.iter().filter(|other| member.needs(other) && other.ready.get() == 0);
+            || self.members.iter().filter(|other| member.needs(other) && !other.has_been_ready());
         driver.poll(|| unready().all(|dependency| self.may_start_before(member, dependency))).await;
         member.started.set(Some(driver.now()));
 
@@ -131,7 +130,7 @@ impl Machines<'_> {
         }
 
         self.driver.readiness().note_ready(member.id);
-        member.ready.set(1);
+        member.note_finished();
     }
 
     /// Returns the pause after a job's failed attempt, if it gets another. Docker's restart policy

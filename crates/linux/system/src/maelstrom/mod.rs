@@ -45,6 +45,10 @@ const RECOVERY_TIME: Duration = Duration::from_secs(10);
 /// How long the nodes of `lin-kv` get before the first request, for an election.
 const ELECTION_TIME: Duration = Duration::from_secs(5);
 
+/// By default there is one client for each node, within these bounds.
+const MIN_CLIENTS: u16 = 3;
+const MAX_CLIENTS: u16 = 10;
+
 /// A result that a story shows without quotes.
 #[derive(Clone)]
 struct Text(String);
@@ -63,6 +67,7 @@ impl Maelstrom {
         Check::new(&(self.workload.get_ref().flags().to_owned() + &level))
     }
 
+    /// Returns the command that starts a node.
     fn command(&self, system: &System) -> Command {
         let none = &Variables::new();
         match (&self.bin, &self.run) {
@@ -81,21 +86,25 @@ pub(crate) async fn run(
     trial: &Trial,
     driver: &Driver,
 ) -> Verdict {
-    let (kind, count) = (*maelstrom.workload.get_ref(), maelstrom.nodes.0);
+    let kind = *maelstrom.workload.get_ref();
+    let count = maelstrom.nodes.0;
     let machines: Vec<_> = (0..count).map(|index| trial.node(&NodeId(index).to_string())).collect();
     let network = Arc::new(Network::new(driver, &machines));
     let clients = Arc::new(Clients::new(network.clone()));
     let asked = clients.clone();
     let script = trial.script_requests(move |request, op| asked.clone().ask(request, op));
+
     let recovery_time = maelstrom.recovery_time.map_or(RECOVERY_TIME, |time| time.0);
     tokio::spawn(services::serve(network.clone(), recovery_time.min(RECOVERY_TIME) / 2));
 
     let topology = (kind == Kind::Broadcast).then_some(maelstrom.topology);
     let relay = Arc::new(Relay::new(network, maelstrom.command(system), topology));
     for (id, machine) in (0..).map(NodeId).zip(&machines) {
-        let (relay, own) = (relay.clone(), machine.clone());
+        let relay = relay.clone();
+        let own = machine.clone();
         machine.serve(move |_| relay.clone().run(id, own.clone()));
     }
+
     let await_nodes = async || {
         for id in (0..count).map(NodeId) {
             relay.await_ready(id).await;
@@ -104,17 +113,20 @@ pub(crate) async fn run(
     await_nodes().await;
     let election = if kind == Kind::LinKv { ELECTION_TIME } else { Duration::ZERO };
     sleep(system.file.startup_time.map_or(election, |time| time.0)).await;
-    script
-        .clients(maelstrom.clients.map_or(count.clamp(3, 10), |clients| clients.0), move || {
-            kind.ops()
-        })
-        .await;
-    let unavailable = maelstrom.availability.as_ref().and_then(|_| clients.unavailable());
+
+    let usual_clients = count.clamp(MIN_CLIENTS, MAX_CLIENTS);
+    let client_count = maelstrom.clients.map_or(usual_clients, |clients| clients.0);
+    script.clients(client_count, move || kind.ops()).await;
+
+    // Only the clients' operations must be available, so this precedes the final reads.
+    let unavailable = if maelstrom.availability.is_some() { clients.unavailable() } else { None };
     trial.heal().await;
     await_nodes().await;
     if kind.converges() {
         sleep(recovery_time).await;
     }
+
+    // A wrong history is worse than an operation that has failed, so it is reported first.
     let check = maelstrom.check().expect("the file is valid");
     match conclude(kind, &script, &machines, &clients, &check).await {
         verdict if verdict.is_violated() => verdict,
@@ -134,12 +146,13 @@ async fn conclude(
     for (index, machine) in machines.iter().enumerate() {
         if let Some(op) = kind.final_op() {
             if !kind.converges() {
-                // A follower may refuse.
+                // The history has the result. A failure is fine, because a follower may refuse.
                 let _recorded = script.call(machine, op).await;
             } else if let [Err(Failure::Fail(why) | Failure::Info(why))] =
                 &script.call_each([machine], op).await[..]
             {
-                // An earlier read would stand in for it, and may lack what was still on its way.
+                // The checker would take an earlier read for the final one, and that may lack a
+                // value that was still on its way. So only anomalies other than a loss count.
                 let verdict = clients.history().judge(driver, check).await;
                 let why = format!("the final read of n{index} failed: {why}");
                 driver.evidence().add_fact(Fact::Unchecked(one_line(&why)));
@@ -147,7 +160,9 @@ async fn conclude(
                 return if is_certain { verdict } else { Verdict::Holds };
             }
         }
-        // The checker of sets looks for losses in the last read, and each node must have all.
+
+        // The checker of sets looks for losses only in the last read. Every node must have all
+        // values, so the history is checked after each node's read.
         if matches!(kind, Kind::Broadcast | Kind::GSet)
             && let verdict @ Verdict::Violated(_) =
                 clients.history().check(driver, check).await.verdict
@@ -155,6 +170,8 @@ async fn conclude(
             return verdict;
         }
     }
+
+    // The clients know of two violations that the history does not show.
     match clients.history().judge(driver, check).await {
         verdict if verdict.is_violated() => verdict,
         verdict => clients.altered().or_else(|| clients.unpolled()).unwrap_or(verdict),

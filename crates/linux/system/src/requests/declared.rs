@@ -80,7 +80,8 @@ pub(crate) fn apply(system: &mut System) -> Result<(), Mistake> {
     if !workload.has_requests() {
         return check_without_state(file);
     }
-    if let Some(state) = workload.state.as_ref().filter(|_| workload.journey.is_none())
+    if let Some(state) = &workload.state
+        && workload.journey.is_none()
         && file.requests.is_empty()
     {
         return mistake(state, "`state` needs a [requests] table with a request, or a `journey`");
@@ -88,7 +89,9 @@ pub(crate) fn apply(system: &mut System) -> Result<(), Mistake> {
 
     check_conflicts(file, workload)?;
     check_names(file)?;
-    workload.state.iter().try_for_each(|state| check_state(file, state))?;
+    if let Some(state) = &workload.state {
+        check_state(file, state)?;
+    }
 
     remove_repeats(file, warnings);
     adapt_commands(file, warnings)

@@ -4,6 +4,14 @@
 //! A case is correct if its replies and its state equal those of some *serial run*, which has no
 //! faults and makes one request at a time. Serial runs are slow, and the same for every case that
 //! shares their start, so this remembers them.
+//!
+//! - A *log* has an entry for each request of a run, and for each reading of the state.
+//! - A *start* is the system as it is before the first request. In a journey, the recorded requests
+//!   of a user's script, each write has a start of its own: its *scene*.
+//! - A *survey* checks that the serial runs from a start can serve as a model. It also learns which
+//!   values vary by themselves, such as times, and *masks* those: they are not compared.
+//! - The *late reading* is another reading of the state, minutes after the heal. It shows a job
+//!   that a queue has delivered again. A *repeat* of a request may follow it.
 
 use super::watched::{Watched, message_mut};
 use checkers::{Anomaly, Verdict};
@@ -30,6 +38,7 @@ pub(crate) struct SerialJudge {
 struct Model {
     /// Whether they can serve as a model for each [cast](SerialJudge::cast) that has been checked.
     studies: BTreeMap<Vec<usize>, Result<Arc<Study>, Verdict>>,
+    /// The results of all serial runs so far.
     results: BTreeMap<Key, Entry>,
 }
 
@@ -95,7 +104,9 @@ impl SerialJudge {
         &self.declared.mask
     }
 
-    /// Returns the writes of a journey that a survey must cover: the scene's own, and then these.
+    /// Returns the *cast* of a case: the indices of the writes that its survey must cover. Those
+    /// are the scene's own write, and then the others with these names.
+    ///
     /// For `[requests]` it is empty, because one survey covers them all.
     fn cast(&self, runs: &dyn Runs, names: &[String]) -> Result<Vec<usize>, Verdict> {
         if !self.requests().is_journey {
@@ -111,7 +122,10 @@ impl SerialJudge {
 
         let mut cast = vec![index_of(own)?];
         for name in BTreeSet::from_iter(names) {
-            cast.extend(Some(index_of(name)?).filter(|index| *index != cast[0]));
+            let index = index_of(name)?;
+            if index != cast[0] {
+                cast.push(index);
+            }
         }
         Ok(cast)
     }
@@ -128,6 +142,7 @@ impl SerialJudge {
             return known;
         }
 
+        // `Watched` collects the runs' credentials, which no stored text may contain.
         let runs = &Watched::new(runs);
         let mut study = self.new_study(runs, &cast);
         match &mut study {
@@ -140,6 +155,7 @@ impl SerialJudge {
         study
     }
 
+    /// Surveys the serial runs of a cast.
     fn new_study(&self, runs: &Watched<'_>, cast: &[usize]) -> Result<Study, Verdict> {
         let observe = |position: &Position| runs.note(self.observe(runs.runs, position));
         let mut requests = self.requests().clone();
@@ -150,7 +166,8 @@ impl SerialJudge {
             });
         }
 
-        // A later write may spell out an id that these have yet to draw from a sequence.
+        // The survey takes the values in a request's text for constants. A write outside the cast
+        // may contain an id that the cast has yet to draw from a sequence, so its text is removed.
         for (index, request) in requests.list.iter_mut().enumerate() {
             if !cast.contains(&index) {
                 request.run = String::new();
@@ -183,7 +200,7 @@ impl SerialJudge {
         known().ok_or_else(|| self.blame(serial, Verdict::Unknown("a run has ended early".into())))
     }
 
-    /// Notes that a verdict is that of a serial run. A user would blame the case's faults.
+    /// Adds a note that a verdict is from a serial run, or a user would blame the case's faults.
     fn blame(&self, serial: &Serial, mut verdict: Verdict) -> Verdict {
         if let Some(message) = message_mut(&mut verdict) {
             let order = self.requests().describe(&serial.order);
@@ -230,8 +247,8 @@ fn last_name(path: &str) -> Option<&str> {
     path.rsplit('.').find(|part| !part.starts_with(['#', '*', '<']))
 }
 
-/// Turns a difference only in successful replies into a warning. In a journey, nobody has chosen
-/// the pairs, and many such differences are harmless, as when two deletions both succeed.
+/// Turns a difference only in successful replies into a warning. A journey races all its writes in
+/// pairs, and many such differences are harmless, as when two deletions both succeed.
 fn warn_of_replies(anomaly: &Anomaly, requests: &Requests, runs: &dyn Runs) -> Fact {
     let mut kinds = Vec::from_iter(runs.calls().iter().map(|name| requests.kind_of(name)));
     kinds.sort_unstable();
@@ -290,6 +307,7 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
     Ok(ruling)
 }
 
+/// Returns a log up to and including its late reading, or all of it if it has none.
 fn until_late_reading(log: &[Entry]) -> &[Entry] {
     log.split_inclusive(|entry| entry.part == Part::LateState).next().unwrap_or_default()
 }
@@ -304,6 +322,8 @@ fn find_difference(
     let shares_start = runs.shares_start();
     let head = until_late_reading(log);
     let first = oracle.judge(Case { log: head, shares_start, may_expire: true })?;
+
+    // A wrong state decides the case. Wrong replies may be only a warning, so the repeat counts.
     let is_final = match &first {
         Finding::Differs { damage, .. } => !damage.has_only_replies,
         _ => false,
@@ -312,6 +332,7 @@ fn find_difference(
         return Ok(first);
     }
 
+    // Expiry is no excuse here, because the prompt run below tests that explanation.
     let rest = Vec::from_iter(log.iter().filter(|entry| entry.part != Part::LateState).cloned());
     let repeated = oracle.judge(Case { log: &rest, shares_start, may_expire: false })?;
     if repeated == Finding::Matches {
@@ -319,6 +340,7 @@ fn find_difference(
     }
 
     // The repeat came minutes later than in a serial run, and a session may have expired by then.
+    // So its difference counts only if a run that repeats the request promptly differs too.
     let mut prompt = runs.log(Run::Prompt)?;
     correct_outcomes(oracle, survey, &mut prompt)?;
     match oracle.judge(Case { log: &prompt, shares_start, may_expire: true })? {
@@ -391,7 +413,8 @@ fn reconsider(
     survey: &Survey,
     runs: &dyn Runs,
 ) -> Result<Ruling, Verdict> {
-    // A run cannot tell an error in a 200 from a success, so it would not attempt that again.
+    // A run retries its last commands after an error, but takes an error in a 200 for a success.
+    // So it is told the shapes of the replies that no serial run has given.
     let first_log = runs.log(Run::Case)?;
     let mut error_shapes = Vec::new();
     for entry in &first_log {

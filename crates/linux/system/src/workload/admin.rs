@@ -3,7 +3,7 @@
 //! They change no data, so they stay out of the history, and only their exit statuses count.
 
 use super::Run;
-use super::uncounted::Uncounted;
+use super::uncounted::{NO_VALUE, Uncounted};
 use node::NodeId;
 use service::Failure;
 use service::driver::{
@@ -49,7 +49,7 @@ impl Run<'_> {
         driver.evidence().report(Event::Attempt { by, kind: Some(name.to_owned()) });
 
         let result = self.exit_status(name, Some(client), &command).await;
-        self.note_result(name, 0, result.as_ref().err());
+        self.note_result(name, NO_VALUE, result.as_ref().err());
         open.result = match result {
             Ok(()) => {
                 driver.evidence().report(Event::Success { by, kind: name.to_owned() });
@@ -73,7 +73,7 @@ impl Run<'_> {
     /// Checks in the first run that a member can leave and join.
     pub(super) async fn rehearse_changes(&self) -> Result<(), String> {
         let servers = self.driver.calls().servers();
-        let Some(&member) = servers.last().filter(|_| self.workload.leave.is_some()) else {
+        let (Some(&member), Some(_)) = (servers.last(), &self.workload.leave) else {
             return Ok(());
         };
 

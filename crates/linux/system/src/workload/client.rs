@@ -1,4 +1,12 @@
 //! Follows one client program, and records its operations.
+//!
+//! A program writes two lines of JSON for each operation to `$TRIBUNAL_HISTORY`, as in Jepsen: an
+//! *invocation* of the type `invoke`, and then a *completion* of the type `ok`, `fail` (it had no
+//! effect) or `info` (unknown). A *process* is a thread of the client with one operation at a time.
+//! Each operation goes into the history for the checker, and into the *story* that a report shows.
+//!
+//! The setup, the script and `final` are followed in the same way. [`turns`](super::turns) decides
+//! when an operation may start.
 
 use super::commands::{Attempt, Success};
 use super::plan::Line;
@@ -7,6 +15,7 @@ use super::turns::Turns;
 use super::{HISTORY, Run};
 use crate::history::Entry;
 use explorer::output::one_line;
+use explorer::story::plural;
 use futures_util::future::{FutureExt as _, join, maybe_done};
 use node::NodeId;
 use serde_json::Value;
@@ -18,24 +27,34 @@ use std::future::pending;
 use std::process::{Command, Output};
 use std::time::Duration;
 
+/// One run of a program, or of the commands that replace it.
 pub(super) struct Client<'a> {
     run: &'a Run<'a>,
     role: Role,
     turns: &'a Turns<'a>,
     /// The number of lines that it has written.
     lines: u32,
-    /// The history's process for each of its own.
+    /// The number in the history of each `process` that the program has named.
     processes: BTreeMap<String, u32>,
+    /// The operation that each of those processes has in progress.
     open: BTreeMap<u32, Open>,
 }
 
 /// An operation that has not completed.
 struct Open {
     operation: Operation,
-    /// The line and the fields of its invocation.
+    /// The number of its invocation's line.
     line: u32,
+    /// The fields of that line.
     fields: Value,
     start: Duration,
+}
+
+/// A line that belongs in the history.
+struct HistoryLine {
+    fields: Value,
+    /// The id of its operation's call.
+    call: u32,
 }
 
 impl<'a> Client<'a> {
@@ -55,25 +74,19 @@ impl<'a> Client<'a> {
 
     /// Runs the program, and records what it reports. Returns `None` if a fault has killed it.
     pub(super) async fn run(&mut self, command: &Command) -> Option<Output> {
-        let (driver, client, turns) = (self.run.driver, self.role.client(), self.turns);
+        let driver = self.run.driver;
+        let client = self.role.client();
+        let turns = self.turns;
+
         let mut program = Box::pin(maybe_done(driver.commands().exec(self.role, command)));
-        match client.filter(|_| driver.clients().is_loading()) {
-            Some(client) => self.load(client, program.as_mut()).await,
-            None => turns.start(true).await,
-        }
-        let whole = match self.role {
-            _ if self.run.workload.check.is_some() => None,
-            Role::Setup => None,
-            Role::Script => Some("script".to_owned()),
-            Role::Client(_) => {
-                Some(format!("run {}", explorer::story::plural(turns.count.into(), "operation")))
+        match client {
+            Some(client) if driver.clients().is_loading() => {
+                self.load(client, program.as_mut()).await;
             }
-            Role::Final => Some("final command".to_owned()),
-        };
-        let whole = match whole {
-            Some(text) => Some(driver.calls().begin(client, turns.take(true).await, text)),
-            None => None,
-        };
+            _ => turns.start_when_due().await,
+        }
+        let whole_run = self.begin_whole_run().await;
+
         let run = self.run;
         let follow = async {
             // Dropping this future must kill the program.
@@ -95,20 +108,43 @@ impl<'a> Client<'a> {
             never = run.repeat_requests(client, turns) => never,
             () = turns.crash() => None,
         };
-        for open in std::mem::take(&mut self.open).into_values() {
-            run.note_response(self.role, &open.fields, open.start, &Value::Null);
-            driver.calls().end(open.operation, Err(Failure::Info("the client has exited".into())));
-        }
-        if let Some(whole) = whole {
+
+        self.abandon_open_operations();
+        if let Some(operation) = whole_run {
             let result = match output.as_ref().map(|output| output.status) {
                 Some(status) if status.success() => Ok(status.to_string()),
-                status => {
-                    Err(Failure::Info(status.map_or("killed".into(), |status| status.to_string())))
-                }
+                Some(status) => Err(Failure::Info(status.to_string())),
+                None => Err(Failure::Info("killed".into())),
             };
-            driver.calls().end(whole, result);
+            driver.calls().end(operation, result);
         }
         output
+    }
+
+    /// Begins one operation for the program's whole run, if the test has no checker. Such a program
+    /// need not report operations, and the story would then not show it at all.
+    async fn begin_whole_run(&self) -> Option<Operation> {
+        if self.run.workload.check.is_some() {
+            return None;
+        }
+
+        let text = match self.role {
+            Role::Setup => return None,
+            Role::Script => "script".to_owned(),
+            Role::Client(_) => format!("run {}", plural(self.turns.count.into(), "operation")),
+            Role::Final => "final command".to_owned(),
+        };
+        let turn = self.turns.take_without_waiting().await;
+        Some(self.run.driver.calls().begin(self.role.client(), turn, text))
+    }
+
+    /// Gives an unknown outcome to the operations that the program has left open at its exit.
+    fn abandon_open_operations(&mut self) {
+        for open in std::mem::take(&mut self.open).into_values() {
+            self.run.note_response(self.role, &open.fields, open.start, &Value::Null);
+            let outcome = Failure::Info("the client has exited".into());
+            self.run.driver.calls().end(open.operation, Err(outcome));
+        }
     }
 
     /// Stands in for a program, with one run of a command for each line of the plan.
@@ -129,15 +165,17 @@ impl<'a> Client<'a> {
                 () = self.perform(line) => false,
                 () = &mut crash => true,
             };
-            if is_killed {
-                self.end(Err("ends with its client's crash".to_owned())).await;
+            if !is_killed {
+                continue;
             }
+            self.end(Err("ends with its client's crash".to_owned())).await;
 
-            if is_killed && driver.recovery().is_added() {
+            // The requests that only decide recovery get no faults, so only their time limit can
+            // kill a client. After a fault, the client goes on with its next line.
+            if driver.recovery().is_added() {
                 return false;
-            } else if is_killed {
-                crash = Box::pin(turns.crash());
             }
+            crash = Box::pin(turns.crash());
         }
         true
     }
@@ -167,22 +205,25 @@ impl<'a> Client<'a> {
         self.read(&Attempt::completion(result)).await;
     }
 
-    /// Runs the program during a shared start, and then waits until it may go on.
+    /// Runs the program during a *shared start*, a boot that many cases reuse. The program may load
+    /// its interpreter then, but must not act before its case is known and its first call is taken.
     async fn load(&self, client: u16, program: impl Future) {
         let driver = self.run.driver;
         if self.run.workload.has_clients() {
             driver.clients().note_loading(client);
         }
 
-        // A program that writes a history stops by itself, at its first line.
-        driver.clients().gate(client, self.run.workload.check.is_none());
+        // A closed gate pauses the program when it first contacts a machine. One that writes a
+        // history needs none, because it blocks at its first line.
+        let set_gate_closed = |is_closed| driver.clients().gate(client, is_closed);
+        set_gate_closed(self.run.workload.check.is_none());
         tokio::select! {
             biased;
             ((), never) = join(program.map(drop), pending()) => never,
             () = driver.clients().bound() => {}
         }
         self.turns.start(driver.calls().is_paced()).await;
-        driver.clients().gate(client, false);
+        set_gate_closed(false);
     }
 
     /// Handles the lines of one write.
@@ -197,14 +238,17 @@ impl<'a> Client<'a> {
                 format!("{}, line {} of $TRIBUNAL_HISTORY", self.role.describe(), self.lines);
             match self.record(line, first).await {
                 Ok(None) => {}
-                Ok(Some((fields, call))) => self.run.history.borrow_mut().entries.push(Entry {
-                    fields,
-                    at: self.run.driver.now(),
-                    by: self.role,
-                    client: self.number(),
-                    call,
-                    source,
-                }),
+                Ok(Some(HistoryLine { fields, call })) => {
+                    self.run.history.borrow_mut().entries.push(Entry {
+                        fields,
+                        at: self.run.driver.now(),
+                        by: self.role,
+                        client: self.number(),
+                        call,
+                        source,
+                    })
+                }
+                // The history has been judged by now, and later entries only decide recovery.
                 Err(_) if self.run.driver.recovery().is_added() => {}
                 Err(why) => {
                     self.run
@@ -216,20 +260,25 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Starts or ends an operation, and returns its entry and call unless it is administrative.
-    /// `first` is the first line of this write.
-    async fn record(&mut self, line: &str, first: u32) -> Result<Option<(Value, u32)>, String> {
+    /// Starts or ends the operation of a line. `first` is the number of this write's first line.
+    ///
+    /// Returns `None` for an operation with `"admin": true`, which the checker must not see.
+    async fn record(&mut self, line: &str, first: u32) -> Result<Option<HistoryLine>, String> {
         const EXAMPLE: &str = r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#;
         let mut fields = json::parse(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
+
+        // Each program numbers its own processes, but the history needs numbers that are unique.
         let own = fields["process"].to_string();
         let client = self.number();
         let fresh = || self.run.history.borrow_mut().new_process(client);
         let process = *self.processes.entry(own.clone()).or_insert_with(fresh);
         fields["process"] = process.into();
-        // The copy of a refused request may have taken effect.
+
+        // The client has seen a refusal, but a copy of its request may have taken effect.
         if fields["type"] == "fail" && self.turns.has_copy.get() {
             fields["type"] = "info".into();
         }
+
         let kind = fields["type"].as_str().unwrap_or_default().to_owned();
         let is_admin =
             self.open.get(&process).map_or(&fields, |open| &open.fields)["admin"] == true;
@@ -243,12 +292,14 @@ impl<'a> Client<'a> {
                 ));
             }
             ("ok" | "fail" | "info", None) => return Err("expected an \"invoke\" first".into()),
+            // Both lines would get the same time, so the checker would see a wrong interval.
             ("ok" | "fail" | "info", Some(open)) if open.line >= first => {
                 return Err("the invocation came in the same write: flush after each line".into());
             }
             ("ok" | "fail" | "info", Some(open)) => self.complete(open, &kind, &mut fields)?,
             _ => return Err(r#"expected a "type": "invoke", "ok", "fail" or "info""#.into()),
         }
+
         if self.open.is_empty() {
             self.turns.has_copy.set(false);
         }
@@ -256,27 +307,40 @@ impl<'a> Client<'a> {
         if kind == "info" {
             self.processes.remove(&own);
         }
+
+        // A program's own `time` and `index` would not compare with those of other programs.
         fields["time"] = (self.run.driver.now().as_nanos() as u64).into();
-        fields.as_object_mut().and_then(|fields| fields.remove("index"));
+        if let Some(object) = fields.as_object_mut() {
+            object.remove("index");
+        }
+
+        if is_admin {
+            return Ok(None);
+        }
         let call = completed.or(self.open.get(&process).map(|open| open.operation.id()));
-        Ok(call.filter(|_| !is_admin).map(|call| (fields, call)))
+        Ok(call.map(|call| HistoryLine { fields, call }))
     }
 
+    /// Takes a call for a process's new operation, and adds that to the story.
     async fn invoke(&mut self, process: u32, fields: &Value) {
-        let turn = self.turns.take(!self.open.is_empty()).await;
+        let is_busy = !self.open.is_empty();
+        let turn = self.turns.take(is_busy).await;
         let mut text = describe(fields, &["key", "value"], json::show);
         if let Some(server) = self.turns.server.get() {
             text += &format!(" at {}", self.run.driver.name(server));
         }
         let operation = self.run.driver.calls().begin(self.role.client(), turn, text);
-        let (line, fields, start) = (self.lines, fields.clone(), self.run.driver.now());
+        let start = self.run.driver.now();
+
         if fields["admin"] == true {
             let kind = Some(json::word(&fields["f"]));
             self.run.driver.evidence().report(Event::Attempt { by: self.role, kind });
         }
-        self.open.insert(process, Open { operation, line, fields, start });
+        self.open
+            .insert(process, Open { operation, line: self.lines, fields: fields.clone(), start });
     }
 
+    /// Ends an operation with a completion of this `kind`, which may leave out `f` and `key`.
     fn complete(&self, open: Open, kind: &str, fields: &mut Value) -> Result<(), String> {
         for name in ["f", "key"] {
             if let (None, Some(value)) = (fields.get(name), open.fields.get(name)) {
@@ -293,6 +357,7 @@ impl<'a> Client<'a> {
             return Err(r#"expected true or false for "refused""#.into());
         }
         self.run.note_response(self.role, &open.fields, open.start, fields);
+
         let result = match kind {
             "ok" if fields["read_back"] == true && self.run.workload.update().is_some() => {
                 Ok(format!(

@@ -9,7 +9,7 @@
 use super::Run;
 use super::ended::Ended;
 use super::plan::Line;
-use super::uncounted::{Cause, Uncounted};
+use super::uncounted::{Cause, NO_VALUE, Uncounted};
 use node::NodeId;
 use serde_json::{Value, json};
 use service::driver::{Assignment, CallRole, Fact};
@@ -44,7 +44,7 @@ impl<'a> Attempt<'a> {
 
     /// Returns a read from a server, which is no line of the plan.
     pub(super) fn read_from(run: &'a Run<'a>, server: NodeId) -> Self {
-        Self { run, assignment: Assignment { role: CallRole::Read, server }, value: 0 }
+        Self { run, assignment: Assignment { role: CallRole::Read, server }, value: NO_VALUE }
     }
 
     pub(super) fn value(&self) -> Value {
@@ -99,21 +99,21 @@ impl<'a> Attempt<'a> {
     }
 
     async fn update(&self, client: Option<u16>) -> Result<Success, Uncounted> {
-        let success = |is_read_back| Ok(Success { value: self.value(), is_read_back });
+        let success = Success { value: self.value(), is_read_back: false };
         let ended = self.execute(client).await?;
         self.check_update(&ended)?;
         if self.run.workload.success.is_some() {
-            return success(false);
+            return Ok(success);
         }
 
-        let Err(uncounted) = self.run.samples().judge_update(&ended) else { return success(false) };
+        let Err(uncounted) = self.run.samples().judge_update(&ended) else { return Ok(success) };
 
         // A success may look new, as with the next term after an election. An update whose value
         // is read back has taken effect, whatever it has printed.
         if uncounted.cause == Cause::Unfamiliar && self.run.driver.calls().samples_every_server() {
             let result = Self::read_from(self.run, self.assignment.server).read(client).await;
             if result.is_ok_and(|result| self.is_shown_by(&result)) {
-                return success(true);
+                return Ok(Success { is_read_back: true, ..success });
             }
         }
         Err(uncounted)
@@ -152,8 +152,9 @@ impl<'a> Attempt<'a> {
 
     fn parse(&self, ended: &Ended) -> Option<Value> {
         let stdout = String::from_utf8_lossy(&ended.output.stdout);
-        let result = parse_read(&stdout, self.run.workload.add.is_some());
-        if result.is_none() && parse_read(&stdout, true).is_some() {
+        let is_set = self.run.workload.add.is_some();
+        let result = if is_set { parse_set(&stdout) } else { parse_register(&stdout) };
+        if result.is_none() && parse_set(&stdout).is_some() {
             self.run.driver.evidence().add_fact(Fact::Warning(SEVERAL_NUMBERS.to_owned()));
         }
         result
@@ -175,12 +176,18 @@ impl<'a> Attempt<'a> {
     }
 }
 
-/// Parses what `read` has printed: the elements of a set, or a register's value. Nothing is nil.
-fn parse_read(text: &str, is_set: bool) -> Option<Value> {
-    let numbers: Vec<i64> =
-        text.split_whitespace().map(str::parse).collect::<Result<_, _>>().ok()?;
-    match numbers[..] {
-        _ if is_set => Some(numbers.into()),
+fn parse_numbers(text: &str) -> Option<Vec<i64>> {
+    text.split_whitespace().map(|word| word.parse().ok()).collect()
+}
+
+/// Parses the elements of a set, as `read` has printed them.
+fn parse_set(text: &str) -> Option<Value> {
+    parse_numbers(text).map(Value::from)
+}
+
+/// Parses a register's value, as `read` has printed it. An empty output is nil.
+fn parse_register(text: &str) -> Option<Value> {
+    match parse_numbers(text)?[..] {
         [] => Some(Value::Null),
         [number] => Some(number.into()),
         _ => None,
@@ -189,10 +196,10 @@ fn parse_read(text: &str, is_set: bool) -> Option<Value> {
 
 #[test]
 fn a_read_prints_only_numbers() {
-    assert_eq!(parse_read("\n", false), Some(Value::Null));
-    assert_eq!(parse_read("7\r\n", false), Some(json!(7)));
-    assert_eq!(parse_read("7\n8\n", false), None);
-    assert_eq!(parse_read("7\n8\n", true), Some(json!([7, 8])));
-    assert_eq!(parse_read("", true), Some(json!([])));
-    assert_eq!(parse_read("LOADING 7", true), None);
+    assert_eq!(parse_register("\n"), Some(Value::Null));
+    assert_eq!(parse_register("7\r\n"), Some(json!(7)));
+    assert_eq!(parse_register("7\n8\n"), None);
+    assert_eq!(parse_set("7\n8\n"), Some(json!([7, 8])));
+    assert_eq!(parse_set(""), Some(json!([])));
+    assert_eq!(parse_set("LOADING 7"), None);
 }

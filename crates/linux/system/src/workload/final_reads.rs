@@ -3,6 +3,9 @@
 //! A checker of sets judges only the last read of a history, so one server that lacks a number
 //! would pass unless it came last. Here each read is judged while it is the last. If a server's
 //! reads stay incomplete, the history ends with the latest of them.
+//!
+//! Each update adds a unique *number* to the set. A read is *incomplete* if it lacks one that was
+//! acknowledged or read before.
 
 use super::Run;
 use super::transactions::appends::{self, Append};
@@ -57,8 +60,10 @@ impl FinalReads {
         let elements = elements.unwrap_or_default();
 
         let is_longest = self.0.values().all(|other| other.elements.len() < elements.len());
-        let behind =
-            self.0.keys().filter(|other| is_longest && **other != server).copied().collect();
+        let mut behind = Vec::new();
+        if is_longest {
+            behind.extend(self.0.keys().filter(|other| **other != server));
+        }
 
         let judged = check.judge(&history.text(run.driver));
         let is_incomplete = judged.is_ok_and(|judged| is_loss(&judged.verdict));
@@ -91,22 +96,26 @@ impl FinalReads {
 
     /// Adds to the message of a loss which servers have the number.
     pub(super) fn explain(&self, run: &Run<'_>, verdict: &mut Verdict) {
-        let Some(read) = self.last_incomplete().filter(|_| is_loss(verdict)) else { return };
+        if !is_loss(verdict) {
+            return;
+        }
+        let Some(read) = self.last_incomplete() else { return };
         let Verdict::Violated(anomaly) = verdict else { return };
 
         let lost = lacking(&run.history.borrow(), read);
         if let Some(number) = lost.first() {
-            let names = |has_it: bool| {
-                let reads =
-                    self.0.iter().filter(|(_, read)| read.elements.contains(number) == has_it);
+            let names = |selects: &dyn Fn(&FinalRead) -> bool| {
+                let reads = self.0.iter().filter(|(_, read)| selects(read));
                 Vec::from_iter(reads.map(|(server, _)| run.driver.name(*server))).join(", ")
             };
+            let holders = names(&|read| read.elements.contains(number));
+            let others = names(&|read| !read.elements.contains(number));
+
             let shown = one_line(&json::show(number));
-            anomaly.message += &match names(true) {
-                holders if holders.is_empty() => {
-                    format!("\n  {shown} is on no server that has answered: {}", names(false))
-                }
-                holders => format!("\n  {shown} is on {holders}, but not on {}", names(false)),
+            anomaly.message += &if holders.is_empty() {
+                format!("\n  {shown} is on no server that has answered: {others}")
+            } else {
+                format!("\n  {shown} is on {holders}, but not on {others}")
             };
         }
         if lost.len() > 1 {

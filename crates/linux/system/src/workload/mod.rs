@@ -1,11 +1,14 @@
-//! The trial of machines and client programs.
+//! Runs one case of a system with a `[workload]`: starts its machines, runs its clients under
+//! faults, heals, and checks the result.
 //!
-//! Programs report through files whose writes block until the trial's body has handled them. A call
-//! of the case means "this client's next operation may start", so the scheduler and the shrinker of
-//! services apply unchanged. Faults wait until the machines are ready.
+//! That sequence is the *body* of a service's trial, and runs on a simulated machine of its own.
+//! Programs report through files whose writes block until the body has handled them. A *call* of
+//! the case means "this client's next operation may start", so the scheduler and the shrinker of
+//! services apply unchanged. The *plan* is a file from which a client reads one line for each call.
+//! Faults wait until the machines are ready, and the *heal* ends them.
 //!
-//! The body also serves a script's `fault` commands, and repeats the HTTP requests that the kernel
-//! reports from tapped links. A script's calls and faults belong to the body, not to the case.
+//! The body also serves a script's `fault` commands, and repeats some of the clients' HTTP
+//! requests. A script's calls and faults belong to the body, not to the case.
 //!
 //! The *first run* has no seed and no faults, so whatever fails in it is a mistake in the test. A
 //! *control* repeats a failed case without its faults, to show whether those are to blame.
@@ -15,6 +18,7 @@ mod client;
 mod commands;
 mod digests;
 mod ended;
+mod exec;
 mod final_reads;
 mod looks;
 mod plan;
@@ -35,16 +39,14 @@ use crate::history::History;
 use crate::machines::Machines;
 use crate::requests::journey::Journey;
 use crate::requests::requester::{Requester, Scene};
-use crate::shell;
 use client::Client;
-use explorer::output::{describe_output, did_not_load, error_line, gist};
-use explorer::{Anomaly, Verdict};
+use explorer::Verdict;
 use final_reads::FinalReads;
 use futures_util::future::{FutureExt as _, join_all, join4};
 use node::NodeId;
 use samples::{Sampler, Samples};
 use service::Trial;
-use service::driver::{Driver, Event, Fact, LIMIT, PLAN, Parts, Role};
+use service::driver::{Driver, Event, Fact, LIMIT, Parts, Role};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::process::Command;
 use std::time::Duration;
@@ -53,9 +55,12 @@ use transactions::Dialect;
 use turns::Turns;
 use uncounted::Tally;
 
+/// The file to which clients write their operations.
 pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 /// The file to which `fault` writes its arguments.
 pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
+/// The `$TRIBUNAL_OPERATIONS` of a command that takes none of the case's calls.
+const NO_OPERATIONS: u16 = 0;
 
 /// The state that the commands of one run share.
 pub(crate) struct Run<'a> {
@@ -73,7 +78,7 @@ pub(crate) struct Run<'a> {
     fresh_line: Cell<u32>,
     /// What success looks like, if commands replace the client program.
     samples: OnceCell<Samples>,
-    /// The same for transactions.
+    /// How the SQL client words its results, if the test has transactions.
     dialect: OnceCell<Dialect>,
     /// The results of those commands.
     tally: RefCell<Tally>,
@@ -95,7 +100,8 @@ pub(crate) async fn run(
     let file = &system.file;
     let create_container =
         async || driver.commands().use_container(system.workload_container.as_ref()?).await;
-    // A prepared system has files in that container too.
+    // With `prepare`, starting the machines restores the saved disks. Those include the files of
+    // the workload's container, so it must exist by then.
     let entrypoint = if file.prepare { create_container().await } else { None };
     let machines = &Machines::start(system, trial, driver, assertions).await;
     let entrypoint = if file.prepare { entrypoint } else { create_container().await };
@@ -127,7 +133,8 @@ pub(crate) async fn run(
     set_up(&run).await;
     let quotas = run_with_faults(&run).await;
 
-    // A serial run only logs its results, which the oracle compares with those of the cases.
+    // A serial run makes some `[requests]` one at a time, without faults. It only logs their
+    // results, with which those of the cases are compared later.
     if let Some((requester, serial)) = run.requester().zip(driver.requests().serial()) {
         requester.run_serially(serial).await;
         return Verdict::Holds;
@@ -152,14 +159,13 @@ async fn set_up(run: &Run<'_>) {
         run.start_template(name.get_ref()).await;
     }
 
-    run.requester().into_iter().for_each(Requester::keep_setup_whole);
+    if let Some(requester) = run.requester() {
+        requester.keep_setup_whole();
+    }
     if let Some(setup) = &workload.setup
         && !machines.is_prepared()
     {
-        run.requester().into_iter().for_each(Requester::hide_recent_credentials);
-        let command = run.exec(Role::Setup, Some(setup.get_ref()), 0);
-        run.within_limit("the workload's setup", command).await;
-        run.requester().into_iter().for_each(Requester::hide_recent_credentials);
+        run.run_setup(setup.get_ref()).await;
     } else if let Some(requester) = run.requester()
         && !only_prepares
         && workload.journey.is_none()
@@ -224,10 +230,12 @@ async fn run_with_faults(run: &Run<'_>) -> Vec<u16> {
 /// Waits until the machines are ready again, and have had their time to recover.
 async fn settle(run: &Run<'_>) {
     let Run { driver, workload, machines, .. } = *run;
-    machines.recover(true).await;
+    machines.await_all_stable().await;
 
-    let recovery_time = workload.recovery_time.filter(|_| run.reads_state()).map(|time| time.0);
-    let wait = recovery_time.or(driver.requests().declared().map(|requests| requests.wait));
+    let wait = match workload.recovery_time {
+        Some(time) if run.reads_state() => Some(time.0),
+        _ => driver.requests().declared().map(|requests| requests.wait),
+    };
     driver.recovery().allow(wait.unwrap_or_default()).await;
 
     if workload.template.is_some() {
@@ -237,12 +245,41 @@ async fn settle(run: &Run<'_>) {
 
 /// Runs the final command, and checks the history and the recovery.
 async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
-    let Run { driver, workload, .. } = run;
+    let driver = run.driver;
     let began = driver.now();
+    run_final(run, operations).await;
+    run.report_uncounted();
+
+    let final_reads = run.final_reads.take();
+    let mut verdict = judge_history(run, &final_reads).await;
+
+    // A control only collects what is normal for the check of recovery. It has no verdict.
+    if driver.recovery().is_control() {
+        run.check_recovery(operations, driver.now() - began).await;
+        return Verdict::Holds;
+    }
+
+    // The first violation is the verdict, so each check runs only if all before it have passed.
+    if verdict.holds() {
+        verdict = final_reads.judge_appends(run);
+    }
+    if verdict.holds() {
+        verdict = run.compare_digests().await;
+    }
+    if verdict.holds() {
+        run.check_recovery(operations, driver.now() - began).await;
+    }
+    verdict
+}
+
+/// Runs `final`, or else the calls to all `servers` that replace it.
+async fn run_final(run: &Run<'_>, operations: u16) {
+    let Run { driver, workload, .. } = run;
     match &workload.r#final {
-        // It may wait forever for the work of clients that a control does not have.
+        // `final` may wait forever for the work of clients that a control does not have, so there
+        // it gets a time limit.
         Some(_) if operations == 0 && driver.recovery().is_control() => {
-            driver.recovery().round(Role::Final, run.ask(Role::Final, 0, LIMIT)).await
+            driver.recovery().round(Role::Final, run.ask(Role::Final, NO_OPERATIONS, LIMIT)).await
         }
         Some(last) => {
             let command = run.exec(Role::Final, Some(last.get_ref()), operations);
@@ -256,8 +293,11 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
         }
         None => {}
     }
-    run.report_uncounted();
-    let final_reads = run.final_reads.take();
+}
+
+/// Returns the checker's verdict on the history, if there is both a checker and a history.
+async fn judge_history(run: &Run<'_>, final_reads: &FinalReads) -> Verdict {
+    let Run { driver, workload, .. } = run;
     final_reads.end_history(&mut run.history.borrow_mut());
 
     let history = run.history.borrow().clone();
@@ -270,21 +310,10 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
         }
     };
     final_reads.explain(run, &mut verdict);
-
-    let is_control = driver.recovery().is_control();
-    if verdict.holds() && !is_control {
-        verdict = final_reads.judge_appends(run);
-    }
-    if verdict.holds() && !is_control {
-        verdict = run.compare_digests().await;
-    }
-    if is_control || verdict.holds() {
-        run.check_recovery(operations, driver.now() - began).await;
-    }
-    if is_control { Verdict::Holds } else { verdict }
+    verdict
 }
 
-/// A failure can end the run before the history is checked.
+/// Attaches the history for the report, because a failure can end the run before it is checked.
 impl Drop for Run<'_> {
     fn drop(&mut self) {
         self.history.get_mut().drop_added();
@@ -307,6 +336,20 @@ impl Run<'_> {
         self.machines.members.iter().any(|member| member.id == node && member.machine.is_lost())
     }
 
+    /// Runs the workload's `setup`, and masks the credentials in its traffic.
+    async fn run_setup(&self, script: &str) {
+        let hide_credentials = || {
+            if let Some(requester) = self.requester() {
+                requester.hide_recent_credentials();
+            }
+        };
+
+        hide_credentials();
+        let command = self.exec(Role::Setup, Some(script), NO_OPERATIONS);
+        self.within_limit("the workload's setup", command).await;
+        hide_credentials();
+    }
+
     /// Ends the first run if `digest`, `leave` or `join` does not work even without faults.
     async fn rehearse(&self) {
         let rehearsal = async {
@@ -324,14 +367,13 @@ impl Run<'_> {
 
     /// Learns what the success of a command looks like, or else ends the run.
     async fn take_samples(&self) {
-        let turns = Turns::new(self, Role::Setup, 0);
+        let turns = Turns::new(self, Role::Setup, NO_OPERATIONS);
         self.driver.commands().take_role(Role::Setup);
         let client = &mut Client::new(self, Role::Setup, &turns);
-        let taken = match &self.workload.transactions {
-            Some(_) => Dialect::learn(self).await.map(|dialect| _ = self.dialect.set(dialect)),
-            None => {
-                Sampler::new(self, client).take().await.map(|samples| _ = self.samples.set(samples))
-            }
+        let taken = if self.workload.transactions.is_some() {
+            Dialect::learn(self).await.map(|dialect| _ = self.dialect.set(dialect))
+        } else {
+            Sampler::new(self, client).take().await.map(|samples| _ = self.samples.set(samples))
         };
 
         if let Err(why) = taken {
@@ -361,9 +403,11 @@ impl Run<'_> {
 
     /// Runs the clients, the requests and the script. `quotas` has each client's operations.
     async fn clients(&self, quotas: &[u16]) {
+        // With `[requests]`, the requester makes all calls, and no client program runs.
         let requests = join_all(self.requester().map(Requester::make_calls));
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0 && self.requester().is_none());
         let client = self.workload.run.as_ref().map(|run| run.get_ref().as_str());
+        // A workload that has only a `script` still gets a client, which does nothing.
         let client = client.or((!self.workload.has_clients()).then_some("true"));
         let all = join_all(busy.map(async |(id, quota)| match self.workload.template {
             Some(_) => self.drive_template(id, *quota).await,
@@ -386,8 +430,12 @@ impl Run<'_> {
             () = self.driver.machines().failure() => {}
             () = self.within_limit("a client", all) => {}
         }
+        self.check_reachability(began).await;
+    }
 
-        // A server that listens only on localhost is a common mistake.
+    /// Ends the first run if a server listens only on localhost, which is a common mistake, and the
+    /// clients have failed or got no reply since they `began`.
+    async fn check_reachability(&self, began: Duration) {
         let is_served = |client| self.driver.network().has_sent_to(client, began);
         if let Some(why) = self.driver.network().unreachable_listener()
             && self.workload.template.is_none()
@@ -403,9 +451,9 @@ impl Run<'_> {
     async fn idle(&self, client: u16, quota: u16) {
         self.driver.clients().bound().await;
         let turns = Turns::new(self, Role::Client(client), quota);
-        turns.start(true).await;
-        let operation =
-            self.driver.calls().begin(Some(client), turns.take(true).await, "wait".into());
+        turns.start_when_due().await;
+        let turn = turns.take_without_waiting().await;
+        let operation = self.driver.calls().begin(Some(client), turn, "wait".into());
         self.driver.calls().end(operation, Ok(String::new()));
         turns.skip_unused().await;
     }
@@ -415,18 +463,20 @@ impl Run<'_> {
         let Some(script) = &self.workload.script else { return };
         self.driver.clients().bound().await;
         self.install_fault();
-        // Events are given to the setup or to the script by their time.
+        // Events are attributed to the setup or to the script by their time, so those must differ.
         tokio::time::sleep(Duration::from_millis(1)).await;
         let script = format!("PATH=$PATH:{}\n{}", script::DIRECTORY, script.get_ref());
         tokio::select! {
             biased;
-            () = self.exec(Role::Script, Some(&script), 0) => {}
+            () = self.exec(Role::Script, Some(&script), NO_OPERATIONS) => {}
             never = self.serve_faults() => never,
         }
         self.driver.faults().end_scripted();
     }
 
-    /// Limits the time of something that no fault but an early crash can hit.
+    /// Limits the time of work that precedes the faults, or that belongs to the first run.
+    ///
+    /// A timeout is then a mistake in the test, unless a machine has crashed during its start.
     async fn within_limit(&self, name: &str, work: impl Future) {
         let limit = self.system.file.finish_timeout();
         if timeout(limit, work).await.is_err() {
@@ -440,80 +490,5 @@ impl Run<'_> {
             let why = format!("{name} is still running after {limit:?} without faults");
             self.driver.refuse(why + ": it must exit, within `finish_timeout`").await
         }
-    }
-
-    /// Returns the command for a script, or else for the entrypoint of the workload's image.
-    pub(crate) fn command(&self, script: Option<&str>) -> Command {
-        let env = &self.workload.env;
-        let command = match (&self.system.workload_container, script, &self.entrypoint) {
-            (Some(_), None, Some(entrypoint)) => {
-                let mut command = Command::new(entrypoint.get_program());
-                command.args(entrypoint.get_args());
-                command
-            }
-            (Some(container), ..) => shell::in_container(container, script.unwrap_or_default()),
-            (None, ..) => {
-                let mut command = shell::script(self.system, env, script.unwrap_or_default());
-                command.current_dir(shell::project());
-                return command;
-            }
-        };
-        shell::with_variables(command, self.system, env, &self.driver.commands().project(), true)
-    }
-
-    /// Returns that command with the variables of its role.
-    fn command_of(&self, role: Role, script: Option<&str>, operations: u16) -> Command {
-        let mut command = self.command(script);
-        command.env("TRIBUNAL_HISTORY", HISTORY);
-        command.env("TRIBUNAL_OPERATIONS", operations.to_string()).env("TRIBUNAL_PLAN", PLAN);
-        let index = role.client().unwrap_or(self.workload.clients());
-        command.env("TRIBUNAL_CLIENT", index.to_string());
-        command
-    }
-
-    /// Runs a command of the workload, and judges its exit status.
-    async fn exec(&self, role: Role, script: Option<&str>, operations: u16) {
-        let command = self.command_of(role, script, operations);
-        let driver = self.driver;
-        let start = driver.now();
-        let turns = Turns::new(self, role, operations);
-        let output = loop {
-            match Client::new(self, role, &turns).run(&command).await {
-                Some(output) => break output,
-                // Any other client would repeat its first operations.
-                None if turns.reads_plan.get() && turns.remain() => {}
-                None => return turns.skip_unused().await,
-            }
-        };
-        if output.status.success() {
-            driver.evidence().report(Event::Exit(role));
-            return turns.skip_unused().await;
-        }
-
-        let message = format!("{} ends with {}", role.describe(), describe_output(&output));
-        // With these statuses, the shell could not start the program.
-        let is_missing = matches!(output.status.code(), Some(126 | 127));
-        // A command that could not even start is a mistake in the test, and no violation.
-        let who = match role {
-            Role::Setup => Some("setup").filter(|_| driver.faults().has_crashed_early()),
-            _ if is_missing
-                || did_not_load(&output, !driver.evidence().has_contact(role, start)) =>
-            {
-                None
-            }
-            Role::Client(_) => Some("client"),
-            Role::Script => Some("script"),
-            Role::Final => Some("final"),
-        };
-        let Some(who) = who else {
-            let hint = driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
-            return driver.refuse(message + &hint.unwrap_or_default()).await;
-        };
-
-        let place = format!("{who}, {} {}", output.status, gist(&error_line(&output)));
-        let anomaly = Anomaly::new("workload", "nonzero exit", message);
-        let place = place.trim_end().to_owned().into();
-        driver.evidence().violate(Verdict::Violated(Anomaly { place, ..anomaly }));
-        turns.skip_unused().await;
     }
 }

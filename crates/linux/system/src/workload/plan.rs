@@ -1,4 +1,11 @@
 //! The lines of the plan, and those that replace `final` in a test with `servers`.
+//!
+//! The *plan* is the file `$TRIBUNAL_PLAN`, from which a client reads one line for each operation.
+//!
+//! After the heal, a cluster gets one read, one update, and then a read from every server. Each of
+//! those steps goes through the servers in rounds, with growing pauses, because a failover may be
+//! under way. Every update adds a unique *number*, and a server *lags* while its read lacks one.
+//! It is read again until it has caught up, or has had so long that the number counts as lost.
 
 use super::Run;
 use node::{NodeId, mix};
@@ -7,6 +14,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::sleep;
 
+/// The size of a line's seed, which then is a valid integer in any language.
+const SEED_BITS: u32 = 31;
 /// How long all servers may keep failing after the heal. A failover may still be under way.
 const FAILOVER_TIME: Duration = Duration::from_secs(120);
 /// The time in which replicas get the final update, unless the file has a `recovery_time`.
@@ -33,9 +42,9 @@ pub(super) struct Line {
 }
 
 impl Run<'_> {
-    /// Returns the seed of a line. With 31 bits, it is a valid integer in any language.
+    /// Returns the seed of a line.
     pub(super) fn seed_of(&self, number: u32) -> u64 {
-        mix(self.driver.seed().unwrap_or(0), number.into()) >> 33
+        mix(self.driver.seed().unwrap_or(0), number.into()) >> (u64::BITS - SEED_BITS)
     }
 
     /// Formats a line as `NUMBER SEED`, or as `NUMBER SEED ROLE HOST`.
@@ -77,6 +86,7 @@ pub(super) struct FinalCalls {
     lag_deadline: Duration,
     /// Whether no server has answered the first read.
     lacks_first_read: bool,
+    /// Whether it has returned a line.
     has_begun: bool,
 }
 
@@ -87,6 +97,8 @@ impl FinalCalls {
         // The order of the reads may matter, as when one repairs a replica.
         let first = run.driver.seed().unwrap_or(0) % servers.len().max(1) as u64;
         servers.rotate_left(first as usize);
+
+        // The check of recovery repeats these calls, and must not see the earlier reads.
         run.final_reads.take();
 
         Self {
@@ -133,9 +145,15 @@ impl FinalCalls {
         }
 
         // Only the leader may answer, so a pause comes only once every server has had an attempt.
+        self.end_round(run).await;
+    }
+
+    /// Pauses before the next round of attempts, or gives up on the step if its time is over.
+    async fn end_round(&mut self, run: &Run<'_>) {
         let now = run.driver.now();
         let is_late = now + self.pause > self.deadline;
         if is_late && self.step == Step::Reads && now < self.lag_deadline {
+            // Servers that only fail have had their time, but those that lag get longer.
             self.servers.retain(|server| run.final_reads.borrow().lags(*server));
         } else if is_late {
             self.lacks_first_read |= self.step == Step::FirstRead;
@@ -146,7 +164,8 @@ impl FinalCalls {
         if !self.servers.is_empty() {
             sleep(self.pause).await;
         }
-        // A number that is still missing is probably lost, and each read costs time.
+        // After the deadline, the pauses grow without a limit. A number that is still missing then
+        // is probably lost, and each read slows down the case.
         self.pause = if is_late { 2 * self.pause } else { MAX_PAUSE.min(2 * self.pause) };
         self.untried = self.servers.len();
     }
@@ -169,6 +188,7 @@ impl FinalCalls {
         }
     }
 
+    /// Goes on to the next step. After the last, no server is left to call.
     async fn next_step(&mut self, run: &Run<'_>) {
         match self.step {
             // Both steps wait for the same failover, so the deadline stays.

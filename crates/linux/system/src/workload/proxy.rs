@@ -1,12 +1,15 @@
 //! Delivers a client's HTTP request a second time, as a proxy or a retrying library does.
 //!
-//! The copy comes from the body's machine. The client's reply is held back until the copy has been
-//! answered, so that both attempts lie within its operation.
+//! A machine's `duplicate` selects the requests that may be repeated, and a fault on a call chooses
+//! one of them. The harness *taps* the client's link to see its requests, and sends the *copy* from
+//! its own machine. The client's reply is held back until the copy has been answered, so that both
+//! attempts lie within its operation.
 
 use super::Run;
-use super::turns::Turns;
+use super::turns::{Repeat, Turns};
 use crate::config::file::Duplicate;
 use crate::machines::{Member, until};
+use explorer::output::one_line;
 use futures_util::FutureExt as _;
 use node::{NodeId, mix};
 use service::driver::{CallFault, Driver, Fact, Sent};
@@ -26,17 +29,37 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a retry waits for the reply to the first attempt.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Releases a client's link when it is dropped.
-struct Held<'a>(&'a Driver, u16, NodeId);
+/// The link between a client and a machine. Dropping this releases the packets that it holds.
+struct Link<'a> {
+    driver: &'a Driver,
+    client: u16,
+    machine: NodeId,
+}
 
-impl Drop for Held<'_> {
-    fn drop(&mut self) {
-        self.0.network().hold(self.1, self.2, false, false);
+/// The packets that a link holds back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Held {
+    Nothing,
+    Replies,
+    Everything,
+}
+
+impl Link<'_> {
+    fn hold(&self, held: Held) {
+        let requests = held == Held::Everything;
+        let replies = held != Held::Nothing;
+        self.driver.network().hold(self.client, self.machine, requests, replies);
     }
 }
 
-/// Returns the marks of a machine's `duplicate` that a request reaches, or all of them. Some case
-/// must reach each, or else a mistyped path would test nothing.
+impl Drop for Link<'_> {
+    fn drop(&mut self) {
+        self.hold(Held::Nothing);
+    }
+}
+
+/// Returns a *mark* for each entry of a machine's `duplicate` that a request matches, or without a
+/// request for all entries. Some case must reach each mark, or a mistyped path would test nothing.
 fn marks(member: &Member<'_>, request: Option<&Request>) -> Vec<String> {
     let Some(Duplicate { paths, header }) =
         member.group.table.duplicate.as_ref().map(Spanned::get_ref)
@@ -59,17 +82,21 @@ impl Run<'_> {
         let members = self.machines.members.iter();
         let members: Vec<_> =
             members.filter(|member| member.group.table.duplicate.is_some()).collect();
-        let Some(client) = client.filter(|_| !members.is_empty()) else {
-            return std::future::pending().await;
+        let client = match client {
+            Some(client) if !members.is_empty() => client,
+            _ => return std::future::pending().await,
         };
+
         for member in &members {
             self.driver.network().tap(client, member.id);
-            marks(member, None)
-                .into_iter()
-                .for_each(|selector| self.driver.evidence().add_fact(Fact::Duplicated(selector)));
+            for mark in marks(member, None) {
+                self.driver.evidence().add_fact(Fact::Duplicated(mark));
+            }
         }
+
         let mut connections = BTreeMap::<u64, Connection>::new();
-        // Requests that were sent during a copy may belong to operations that have ended.
+        // Requests queue up while a copy is delivered. They may belong to operations that have
+        // ended, so none is repeated until that queue is empty.
         let mut is_behind = false;
         loop {
             let queued = self.driver.network().sent_by(client).now_or_never();
@@ -78,6 +105,7 @@ impl Run<'_> {
                 Some(sent) => sent,
                 None => self.driver.network().sent_by(client).await,
             };
+
             let is_target = |member: &&&Member<'_>| {
                 self.driver.network().address_of(member.id, to.port()) == to
             };
@@ -93,41 +121,56 @@ impl Run<'_> {
                         .await
                 }
             };
+
             for request in requests {
-                let marks = marks(member, Some(&request));
-                if marks.is_empty() {
+                if !self.note_if_selected(member, &request) {
                     continue;
                 }
-                marks.into_iter().for_each(|mark| self.driver.story().mark(mark));
-                self.driver.requests().note_repeatable();
-                if let Some((call, fault)) = turns.repeat().await.filter(|_| !is_behind) {
-                    let copy = self.copy_target(member, call);
-                    let text = match fault.kind {
-                        Kind::Retry { .. } => "retry after the reply",
-                        _ => "duplicate",
-                    };
-                    let text = format!(
-                        "{text} of {} ─▶ {}",
-                        request.frame.title(),
-                        self.driver.name(copy)
-                    );
-                    if self.driver.faults().inject(
-                        &fault,
-                        client,
-                        &explorer::output::one_line(&text),
-                    ) {
-                        turns.has_copy.set(true);
-                        let (held, to) = (
-                            Held(self.driver, client, member.id),
-                            self.driver.network().address_of(copy, to.port()),
-                        );
-                        // The copy fails like any request if its machine is down.
-                        let _outcome = self.deliver(&held, &fault, &request, to).await;
-                        is_behind = true;
-                    }
+                if let Some(repeat) = turns.repeat().await
+                    && !is_behind
+                    && let Some(target) = self.inject_repeat(client, member, &request, &repeat)
+                {
+                    turns.has_copy.set(true);
+                    let link = Link { driver: self.driver, client, machine: member.id };
+                    let address = self.driver.network().address_of(target, to.port());
+                    // The copy fails like any request if its machine is down.
+                    let _outcome = deliver(&link, &repeat.fault, &request, address).await;
+                    is_behind = true;
                 }
             }
         }
+    }
+
+    /// Returns whether a machine's `duplicate` selects a request, and records that if it does.
+    fn note_if_selected(&self, member: &Member<'_>, request: &Request) -> bool {
+        let marks = marks(member, Some(request));
+        if marks.is_empty() {
+            return false;
+        }
+
+        for mark in marks {
+            self.driver.story().mark(mark);
+        }
+        self.driver.requests().note_repeatable();
+        true
+    }
+
+    /// Adds the fault to the story, and returns the machine that gets the copy. Returns `None` if
+    /// all faults have ended.
+    fn inject_repeat(
+        &self,
+        client: u16,
+        member: &Member<'_>,
+        request: &Request,
+        Repeat { call, fault }: &Repeat,
+    ) -> Option<NodeId> {
+        let target = self.copy_target(member, *call);
+        let name = match fault.kind {
+            Kind::Retry { .. } => "retry after the reply",
+            _ => "duplicate",
+        };
+        let text = format!("{name} of {} ─▶ {}", request.frame.title(), self.driver.name(target));
+        self.driver.faults().inject(fault, client, &one_line(&text)).then_some(target)
     }
 
     /// Chooses the machine that gets the copy of a call's request: any of the same group.
@@ -137,43 +180,49 @@ impl Run<'_> {
         let group: Vec<NodeId> = group.map(|member| member.id).collect();
         group[mix(self.driver.seed().unwrap_or(0), call.into()) as usize % group.len()]
     }
+}
 
-    async fn deliver(
-        &self,
-        &Held(driver, client, node): &Held<'_>,
-        fault: &CallFault,
-        request: &Request,
-        to: SocketAddr,
-    ) -> io::Result<()> {
-        let began = driver.now();
-        if let Kind::Retry { .. } = fault.kind {
-            driver.network().hold(client, node, false, true);
-            timeout(REPLY_TIMEOUT, until(|| driver.network().has_sent_to(client, began))).await?;
-        } else if let (Kind::DuplicateRequest { after }, true) =
-            (&fault.kind, driver.requests().is_swept())
-        {
-            // The sweep holds a step of the first attempt, which the copy is to overtake.
-            driver.network().hold(client, node, false, true);
-            sleep(*after).await;
-        } else {
-            // The first attempt waits for the copy's connection, or it would be over by then.
-            driver.network().hold(client, node, true, true);
-        }
-        let limit = TIMEOUT.max(2 * (driver.now() - began));
-        let mut stream = timeout(TIMEOUT, TcpStream::connect(to)).await??;
-        let answer = async {
-            stream.write_all(&request.bytes).await?;
-            if let Kind::DuplicateRequest { after } = fault.kind
-                && !driver.requests().is_swept()
-            {
-                sleep(after).await;
-                driver.network().hold(client, node, false, true);
-            }
-            // An interim response, such as `100 Continue`, does not end the request.
-            let mut reply = Vec::new();
-            while !skip_to_final_head(&mut reply) && stream.read_buf(&mut reply).await? > 0 {}
-            Ok(())
-        };
-        timeout(limit, answer).await?
+/// Sends the copy of a request to an address, and waits for its response. The fault decides how the
+/// copy and the first attempt overlap.
+async fn deliver(
+    link: &Link<'_>,
+    fault: &CallFault,
+    request: &Request,
+    to: SocketAddr,
+) -> io::Result<()> {
+    let Link { driver, client, .. } = *link;
+    let began = driver.now();
+    if let Kind::Retry { .. } = fault.kind {
+        // A retry follows the reply to the first attempt, as if that had been lost.
+        link.hold(Held::Replies);
+        timeout(REPLY_TIMEOUT, until(|| driver.network().has_sent_to(client, began))).await?;
+    } else if let (Kind::DuplicateRequest { after }, true) =
+        (&fault.kind, driver.requests().is_swept())
+    {
+        // The sweep holds a step of the first attempt, which the copy is to overtake.
+        link.hold(Held::Replies);
+        sleep(*after).await;
+    } else {
+        // The first attempt waits for the copy's connection, or it would be over by then.
+        link.hold(Held::Everything);
     }
+
+    let limit = TIMEOUT.max(2 * (driver.now() - began));
+    let mut stream = timeout(TIMEOUT, TcpStream::connect(to)).await??;
+    let answer = async {
+        stream.write_all(&request.bytes).await?;
+        if let Kind::DuplicateRequest { after } = fault.kind
+            && !driver.requests().is_swept()
+        {
+            // The copy is on its way, so the first attempt may now race with it.
+            sleep(after).await;
+            link.hold(Held::Replies);
+        }
+
+        // An interim response, such as `100 Continue`, does not end the request.
+        let mut reply = Vec::new();
+        while !skip_to_final_head(&mut reply) && stream.read_buf(&mut reply).await? > 0 {}
+        Ok(())
+    };
+    timeout(limit, answer).await?
 }

@@ -19,7 +19,8 @@ use serial_oracle::json;
 use service::driver::{Asked, Fact, Response, Role, WELL};
 use std::time::Duration;
 
-/// The number of fresh lines of the plan in one round.
+/// The number of a client's operations in one round. Each has a *fresh* line of the plan, whose
+/// number no earlier line has had, so that it does not repeat an earlier operation.
 const FRESH_LINES: u16 = 6;
 
 /// Returns the key of an operation, as the checkers read it.
@@ -44,7 +45,10 @@ fn fingerprint(fields: &Value) -> u64 {
 }
 
 impl Run<'_> {
-    /// Runs the phase. The final command, if any, has been told of `operations` and `took` a time.
+    /// Runs the recovery phase.
+    ///
+    /// `operations` is the number of the clients' operations, which a repeat of `final` is told
+    /// again. `took` is how long `final` and the checks have taken, and extends each round's limit.
     pub(super) async fn check_recovery(&self, operations: u16, took: Duration) {
         let Self { driver, workload, .. } = *self;
         let file = &self.system.file;
@@ -64,7 +68,7 @@ impl Run<'_> {
             let time = if is_idle { workload.recovery_time.map(|time| time.0) } else { None };
             if recovery.watch(time).await {
                 // A machine may have restarted meanwhile, so wait until all are ready.
-                self.machines.recover(false).await;
+                self.machines.await_all_running().await;
             }
         }
         self.history.borrow_mut().seal();
@@ -121,7 +125,7 @@ impl Run<'_> {
     /// Runs `final` or a client once more. Returns whether it has ended within the limit.
     pub(super) async fn ask(&self, role: Role, operations: u16, limit: Duration) -> bool {
         let turns = Turns::new(self, role, operations).added(limit);
-        let own = self.workload.r#final.as_ref().filter(|_| role == Role::Final);
+        let own = if role == Role::Final { self.workload.r#final.as_ref() } else { None };
         if own.is_none() && self.workload.has_commands() {
             return Client::new(self, role, &turns).run_commands().await;
         }

@@ -70,7 +70,10 @@ impl Replies {
 
             for (index, exchange) in exchanges.iter().enumerate() {
                 let is_last = index + 1 == exchanges.len();
-                replies.open_streams.extend(exchange.stream.map(|_| exchange.object()));
+                if exchange.stream.is_some() {
+                    replies.open_streams.insert(exchange.object());
+                }
+
                 if exchange.stream == Some(Stream::Silent) {
                     replies.silent_streams.insert(exchange.object());
                 } else if exchange.stream == Some(Stream::Answering) && !(is_read && may_be_cut) {
@@ -92,7 +95,8 @@ impl Replies {
 
         problems.extend(connections.last().and_then(check_last_response));
 
-        // Any other problem makes it unknown what a "not found" is about.
+        // A "not found" may mean a missing key only if nothing else has gone wrong. So the first
+        // problem of any other kind takes precedence.
         replies.problem = problems.into_iter().min_by_key(|problem| problem.not_found.is_some());
         replies
     }
@@ -105,7 +109,7 @@ fn check_last_response(connection: &Transcript) -> Option<Problem> {
         ..300 => None,
         // `curl` without `-L` exits with 0 when a follower sends it to the leader.
         300..400 => Some(Problem::new("", format!("does not follow the redirect {status}"))),
-        // An error is new here only if it has come before the end of its request.
+        // `check` has seen most errors, but not one that came before the end of its request.
         400.. => Some(Problem::error("", &status.to_string())),
     }
 }

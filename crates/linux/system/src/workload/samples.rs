@@ -1,5 +1,6 @@
 //! Learns what success, a refusal and a missing key look like, from commands that run before the
-//! faults. Those are the *samples*, and no rule knows any wording but theirs.
+//! faults. Those are the *samples*. Outputs are judged only by comparison with them, so Tribunal
+//! needs no list of any product's error messages.
 //!
 //! 1. Every server is read while the key is still missing.
 //! 2. One update is repeated until the cluster accepts it.
@@ -26,6 +27,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::sleep;
 
+/// The samples run on the harness's own machine.
+const NO_CLIENT: Option<u16> = None;
 /// The number of the first sample's line. A case's calls have lower ones.
 const FIRST_NUMBER: u32 = 99_999;
 /// How long a cluster that is ready may still refuse every update.
@@ -35,9 +38,12 @@ const PAUSE_STEP: Duration = Duration::from_millis(200);
 const MAX_PAUSE_STEPS: u32 = 10;
 /// The pauses before the reads that wait for a server to show something, in seconds. An answer must
 /// last for all of them to mean a missing key, and not an election or a replica's lag.
-const READ_PAUSES: [u64; 5] = [0, 1, 2, 3, 4];
+const READ_PAUSES_S: [u64; 5] = [0, 1, 2, 3, 4];
 /// The pause between a server's two updates, after which a time in a reply has changed.
 const CLOCK_TICK: Duration = Duration::from_secs(1);
+/// The number of last rounds whose reads of a missing key become samples. A pattern needs two, and
+/// the last rounds least often meet an election.
+const MISSING_KEY_ROUNDS: usize = 2;
 
 /// What the samples of one command have shown.
 #[derive(Default)]
@@ -66,7 +72,8 @@ impl Known {
                 ended.printed()
             )));
         }
-        // It may be a call that was cut off, or a watch that only a contended lock needs.
+        // A gRPC call without a reply, which no sample had, is not certainly a failure. It may have
+        // been cut off, or be a watch that the client opens only when a lock is contended.
         if let Some(method) = ended.replies.silent_streams.difference(&self.open_streams).next() {
             let text = format!("gets no reply to {}", one_line(method));
             return Err(Uncounted { text, cause: Cause::Unfamiliar });
@@ -77,7 +84,8 @@ impl Known {
     /// Describes an output that is no success. `flaw` says why not.
     fn uncounted(&self, ended: &Ended, flaw: &str) -> Uncounted {
         let look = ended.look();
-        // A refusal may name the leader, so its numbers count only if they alone set it apart.
+        // A refusal's numbers vary, as in `not leader, try node 2`, so its words are enough. The
+        // numbers must match too only if a success has the same words, as `code 0` and `code 5` do.
         let is_refusal = self.refusals.matches(&look)
             || (self.refusals.has_words(&look) && !self.successes.has_words(&look));
 
@@ -90,11 +98,12 @@ impl Known {
 #[derive(Default)]
 pub(super) struct Samples {
     update: Known,
-    /// The successes of a read are what it has printed besides its numbers.
+    /// For a read, `successes` has only its remarks, because its data differs each time.
     read: Known,
     /// The reads of a missing key, if they did not just print nothing.
     missing: Patterns,
-    /// Whether there is only one update, as in older cases. It cannot show which numbers vary.
+    /// Whether only one update is sampled, as in the saved cases of earlier releases. One sample
+    /// cannot show which numbers vary, so only words are compared then.
     is_single: bool,
 }
 
@@ -186,7 +195,8 @@ impl<'a, 'b> Sampler<'a, 'b> {
         }
         sleep(CLOCK_TICK).await;
         for server in accepting {
-            // A failure leaves its wording with one sample, so such updates will be read back.
+            // If this fails, that server's wording has only one sample, and matches nothing. Its
+            // later updates then count only if they are read back, which is safe.
             let _outcome = self.update(server).await;
         }
 
@@ -197,10 +207,12 @@ impl<'a, 'b> Sampler<'a, 'b> {
 
     /// Checks that no refusal has a text of `success`. It would be reported as a lost update.
     fn check_success_key(&self) -> Result<(), String> {
-        let successes = &self.samples.update.successes;
-        let refusal = self.refused.iter().find(|ended| !successes.has_words(&ended.look()));
+        if self.run.workload.success.is_none() {
+            return Ok(());
+        }
 
-        match refusal.filter(|_| self.run.workload.success.is_some()) {
+        let successes = &self.samples.update.successes;
+        match self.refused.iter().find(|ended| !successes.has_words(&ended.look())) {
             Some(ended) => Err(format!(
                 "`success` also matches an update that no server shows, which {}: choose a longer \
                  text",
@@ -215,22 +227,21 @@ impl<'a, 'b> Sampler<'a, 'b> {
     async fn read_missing_key(&self) -> BTreeMap<NodeId, Vec<Look>> {
         let mut looks = BTreeMap::<_, Vec<_>>::new();
 
-        for (round, pause) in READ_PAUSES.into_iter().enumerate() {
+        for (round, pause) in READ_PAUSES_S.into_iter().enumerate() {
             sleep(Duration::from_secs(pause)).await;
             let mut is_plain = false;
             let mut is_not_found = false;
 
             for &server in &self.servers {
                 let read = Attempt::read_from(self.run, server);
-                let Ok(ended) = read.execute(None).await else { continue };
+                let Ok(ended) = read.execute(NO_CLIENT).await else { continue };
                 let problem = ended.replies.problem.as_ref();
                 is_not_found |= problem.is_some_and(|problem| problem.not_found.is_some());
                 is_plain |= read.check_read(&ended).is_ok()
                     && ended.replies.has_any
                     && ended.remarks().words.is_empty();
 
-                // A pattern needs two samples, and the last least often meet an election.
-                if round + 2 >= READ_PAUSES.len() {
+                if round + MISSING_KEY_ROUNDS >= READ_PAUSES_S.len() {
                     looks.entry(server).or_default().extend(ended.look_if_missing());
                 }
             }
@@ -279,10 +290,11 @@ impl<'a, 'b> Sampler<'a, 'b> {
         result
     }
 
+    /// Runs an update, and adds its output to the successes or the refusals.
     async fn learn_from(&mut self, update: &Attempt<'_>, server: NodeId) -> Result<(), String> {
         let key = update.key();
         let failed = |why: Uncounted| format!("`{key}` {}", why.text);
-        let ended = update.execute(None).await.map_err(failed)?;
+        let ended = update.execute(NO_CLIENT).await.map_err(failed)?;
         update.check_update(&ended).map_err(failed)?;
 
         let Err(instead) = self.read_back(update, server).await else {
@@ -299,10 +311,14 @@ impl<'a, 'b> Sampler<'a, 'b> {
     async fn read_back(&mut self, update: &Attempt<'_>, server: NodeId) -> Result<(), String> {
         let is_single = self.samples.is_single;
         // The server that has taken the update may refuse reads, or get it only from its leader.
-        let others = self.servers.iter().filter(|other| **other != server && !is_single);
-        let readers = Vec::from_iter([server].into_iter().chain(others.copied()));
-        let recovery_time = self.run.workload.recovery_time.filter(|_| !is_single);
-        let lag = recovery_time.map_or(REPLICATION_TIME, |time| time.0.max(REPLICATION_TIME));
+        let mut readers = vec![server];
+        let mut lag = REPLICATION_TIME;
+        if !is_single {
+            readers.extend(self.servers.iter().filter(|other| **other != server));
+            if let Some(recovery_time) = self.run.workload.recovery_time {
+                lag = lag.max(recovery_time.0);
+            }
+        }
 
         let mut instead = String::new();
         for pause in [Duration::ZERO, lag] {
@@ -325,7 +341,7 @@ impl<'a, 'b> Sampler<'a, 'b> {
     /// Reads from a server, and learns from that if it shows a value.
     async fn read(&mut self, server: NodeId) -> Result<Value, FailedRead> {
         let read = Attempt::read_from(self.run, server);
-        let ended = read.execute(None).await;
+        let ended = read.execute(NO_CLIENT).await;
         let ended = ended.map_err(|why| FailedRead { why: why.text, ended: None })?;
 
         match read.check_read(&ended) {
@@ -340,21 +356,25 @@ impl<'a, 'b> Sampler<'a, 'b> {
         }
     }
 
-    /// Reads from the servers that have shown no value yet. `before` are the reads of the missing
-    /// key. Such an answer means just that only if no server still gives it.
+    /// Reads from the servers that have shown no value yet, and decides what a missing key looks
+    /// like. `before` are each server's reads from before the first update.
+    ///
+    /// Such an output means "missing" only if it has stopped now that the key exists. A follower
+    /// that prints `not leader` both before and after the update is refusing to read.
     async fn read_again(&mut self, before: BTreeMap<NodeId, Vec<Look>>) {
         let mut lasting = Vec::new();
 
         for server in self.servers.clone() {
             let mut refusal = None;
-            for pause in READ_PAUSES {
+            for pause in READ_PAUSES_S {
                 if self.showing.contains(&server) {
                     break;
                 }
                 sleep(Duration::from_secs(pause)).await;
                 refusal = self.read(server).await.err().and_then(|failed| failed.ended);
 
-                // A replica that lags still lacks the key.
+                // An answer like the earlier ones may come from a replica that lags, so only that
+                // is worth another read.
                 let look = refusal.as_ref().and_then(|ended| ended.look_if_missing());
                 let mut earlier = before.get(&server).into_iter().flatten();
                 if !look.is_some_and(|look| earlier.any(|earlier| earlier.words == look.words)) {
@@ -370,7 +390,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
 
         for (server, looks) in before {
             if self.showing.contains(&server) {
-                looks.into_iter().for_each(|look| self.samples.missing.add(look));
+                for look in looks {
+                    self.samples.missing.add(look);
+                }
             }
         }
         for look in &lasting {

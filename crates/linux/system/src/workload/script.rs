@@ -1,4 +1,10 @@
 //! The command `fault`, with which a script injects faults of its own.
+//!
+//! `fault crash db` writes its arguments to a file, and that write blocks until this module has
+//! carried them out. The first word is the *verb*.
+//!
+//! A failed case may run again without some kinds of faults, to show which are to blame. Such a run
+//! ignores the verbs of those kinds. A *control* is a run without any faults, and ignores them all.
 
 use super::{COMMANDS, Run};
 use crate::machines::{Member, until};
@@ -8,7 +14,8 @@ use node::{Rng, mix};
 use service::Machine;
 use service::driver::{Event, Role};
 use std::time::Duration;
-use world::parts::{AnyKind, nanos};
+use world::FaultKind;
+use world::parts::{AnyKind, ServiceKind, nanos};
 
 /// The directory of the command.
 pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
@@ -27,23 +34,58 @@ const USAGE: &str = "expected heal, or one of these verbs with its arguments:
 
 /// The longest time that a verb accepts. Wall clocks must stay after 1970.
 const MAX_TIME: Duration = Duration::from_secs(20 * 366 * 24 * 60 * 60);
+/// How much of its reply a connection still delivers after `reset-next-reply`.
+const REPLY_BYTES_BEFORE_RESET: u32 = 0;
+
+/// How a script ends a machine's program.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shutdown {
+    /// Without warning, as `docker kill` does.
+    Kill,
+    /// With a signal and a grace period, as `docker stop` does.
+    Stop,
+}
+
+/// The version of its program that a machine gets.
+#[derive(Clone, Copy)]
+enum Version {
+    Old,
+    New,
+}
 
 fn time(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).ok().filter(|time| *time <= MAX_TIME);
     time.ok_or_else(|| format!("{text:?} is not a time of up to 20 years, such as 200ms or 2h"))
 }
 
-/// Returns the kind of fault that a verb injects.
+/// Parses a time with an optional sign, such as `-2h`, into seconds.
+fn signed_seconds(text: &str) -> Result<i64, String> {
+    let step = time(text.strip_prefix(['+', '-']).unwrap_or(text))?;
+    if step.subsec_nanos() != 0 {
+        return Err("expected whole seconds".into());
+    }
+    let seconds = step.as_secs() as i64;
+    Ok(if text.starts_with('-') { -seconds } else { seconds })
+}
+
+/// Returns the kind of fault that a verb injects, or `None` if it only waits or ends a fault.
 fn kind_of(verb: &str) -> Option<AnyKind> {
-    let name = match verb {
-        "kill" | "stop" | "restart" | "wipe" | "early-crash" => "crash",
-        "isolate" | "partition-one-way" => "cut",
-        "hold" => "delay",
-        "reset-next-reply" => "reset",
-        "rollback" => "upgrade",
-        _ => verb,
-    };
-    name.replace('-', "_").parse().ok()
+    Some(match verb {
+        "crash" | "kill" | "stop" | "restart" | "wipe" | "early-crash" => FaultKind::Crash.into(),
+        "power-loss" => FaultKind::PowerLoss.into(),
+        "pause" => FaultKind::Pause.into(),
+        "isolate" | "partition" | "partition-one-way" => FaultKind::Cut.into(),
+        "hold" => FaultKind::Delay.into(),
+        "bit-rot" => FaultKind::BitRot.into(),
+        "new-address" => ServiceKind::NewAddress.into(),
+        "stalled-sync" => ServiceKind::StalledSync.into(),
+        "reset" | "reset-next-reply" => ServiceKind::Reset.into(),
+        "half-open" => ServiceKind::HalfOpen.into(),
+        "upgrade" | "rollback" => ServiceKind::Upgrade.into(),
+        "dns" => ServiceKind::Dns.into(),
+        "clock-step" => ServiceKind::ClockStep.into(),
+        _ => return None,
+    })
 }
 
 impl Run<'_> {
@@ -64,23 +106,40 @@ impl Run<'_> {
         self.driver.commands().add_script(&format!("{DIRECTORY}/fault"), &text);
     }
 
+    /// Returns whether this run ignores a call of `fault`.
+    fn ignores(&self, words: &[&str]) -> Result<bool, String> {
+        // A control skips the waits too. They are for the effects of faults, such as a line about
+        // a failover, which would never come.
+        if self.driver.recovery().is_control() {
+            return Ok(true);
+        }
+
+        // Restarting a stopped machine ends a fault, and is no crash. In a run without crashes, it
+        // must still bring back a machine that `power-loss` has stopped.
+        if let ["restart", name] = words
+            && self.driver.machines().is_stopped(self.member(name)?.id)
+        {
+            return Ok(false);
+        }
+
+        let kind = words.first().copied().and_then(kind_of);
+        Ok(kind.is_some_and(|kind| self.driver.faults().omits(kind)))
+    }
+
+    /// Carries out one call of `fault`. An error says what is wrong with its arguments.
     async fn fault(&self, line: &str) -> Result<(), String> {
+        // The last argument may have spaces, as the text of `wait-for-output` does.
+        let words = Vec::from_iter(line.splitn(3, ' '));
+        if self.ignores(&words)? {
+            return Ok(());
+        }
+
         let machine = |name| Ok::<_, String>(&self.member(name)?.machine);
-        match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
-            _ if self.driver.recovery().is_control() => {}
-            ["restart", name] if self.driver.machines().is_stopped(self.member(name)?.id) => {
-                machine(name)?.restart()
-            }
-            [verb, ..] if kind_of(verb).is_some_and(|kind| self.driver.faults().omits(kind)) => {}
+        match words[..] {
             ["heal"] => self.driver.faults().end_scripted(),
             ["crash", name] => machine(name)?.crash(),
-            [verb @ ("kill" | "stop"), name] => {
-                let Member { id, machine, .. } = self.member(name)?;
-                self.driver.services().plan_stops(*id, Some(verb == "stop"));
-                machine.crash();
-                self.driver.services().plan_stops(*id, None);
-                until(|| !self.driver.machines().is_stopping(*id)).await;
-            }
+            ["kill", name] => self.shut_down(self.member(name)?, Shutdown::Kill).await,
+            ["stop", name] => self.shut_down(self.member(name)?, Shutdown::Stop).await,
             ["power-loss", name] => machine(name)?.cut_power(),
             ["restart", name] => machine(name)?.restart(),
             ["pause", name] => machine(name)?.pause(),
@@ -91,13 +150,7 @@ impl Run<'_> {
                 return Err(format!("{name} stays down until `fault restart {name}`"));
             }
             ["wait-ready", name] => self.machines.await_ready(self.member(name)?).await,
-            ["wait-for-output", name, text] => {
-                // This must end before the script's own time does.
-                let limit = self.system.file.finish_timeout() * 2 / 3;
-                self.driver.readiness().await_line(self.member(name)?.id, text, limit).await;
-                let sent = nanos(self.driver.now());
-                self.driver.evidence().report(Event::Reply { to: Role::Script, sent });
-            }
+            ["wait-for-output", name, text] => self.await_output(self.member(name)?, text).await,
             ["partition", a, b] => self.trial.partition(machine(a)?, machine(b)?),
             ["partition-one-way", a, b] => self.trial.partition_one_way(machine(a)?, machine(b)?),
             ["repair", a, b] => self.trial.repair(machine(a)?, machine(b)?),
@@ -110,37 +163,58 @@ impl Run<'_> {
             }
             ["wipe", name] => self.machines.wipe(self.member(name)?).await,
             [verb @ ("reset" | "reset-next-reply" | "half-open"), name, ref peer @ ..] => {
-                let (one, peer) = (machine(name)?, peer.first().copied().map(machine).transpose()?);
+                let one = machine(name)?;
+                let peer = peer.first().copied().map(machine).transpose()?;
                 match verb {
                     "reset" => one.reset_connections(peer),
                     "half-open" => one.silence_connections(peer),
-                    _ => one.reset_next_reply(peer, 0),
+                    _ => one.reset_next_reply(peer, REPLY_BYTES_BEFORE_RESET),
                 }
             }
             ["dns", name, how] => self.disturb_lookups(machine(name)?, how)?,
             ["clock-step", name, by] => {
-                let step = time(by.strip_prefix(['+', '-']).unwrap_or(by))?;
-                let seconds = Some(step.as_secs() as i64).filter(|_| step.subsec_nanos() == 0);
-                let seconds = seconds.ok_or("expected whole seconds")?;
-                machine(name)?.step_clock(if by.starts_with('-') { -seconds } else { seconds });
+                let seconds = signed_seconds(by)?;
+                machine(name)?.step_clock(seconds);
             }
             ["early-crash", name, ref after @ ..] => {
                 let after = after.first().copied().map(time).transpose()?;
                 self.crash_early(self.member(name)?, after).await;
             }
-            [verb @ ("upgrade" | "rollback"), name] => {
-                self.roll_out(name, verb == "upgrade").await?
-            }
+            ["upgrade", name] => self.roll_out(name, Version::New).await?,
+            ["rollback", name] => self.roll_out(name, Version::Old).await?,
             _ => return Err(USAGE.to_owned()),
         }
         Ok(())
     }
 
+    /// Ends a machine's program in this way, whatever its own settings say, and waits for that.
+    async fn shut_down(&self, Member { id, machine, .. }: &Member<'_>, how: Shutdown) {
+        let override_grace = |has_grace| self.driver.services().plan_stops(*id, Some(has_grace));
+        let end_override = || self.driver.services().plan_stops(*id, None);
+
+        override_grace(how == Shutdown::Stop);
+        machine.crash();
+        end_override();
+        until(|| !self.driver.machines().is_stopping(*id)).await;
+    }
+
+    /// Waits for a machine's next line with a text. The evidence counts that line as a reply.
+    async fn await_output(&self, member: &Member<'_>, text: &str) {
+        // The wait must time out before the script does.
+        let limit = self.system.file.finish_timeout() * 2 / 3;
+        self.driver.readiness().await_line(member.id, text, limit).await;
+
+        let sent = nanos(self.driver.now());
+        self.driver.evidence().report(Event::Reply { to: Role::Script, sent });
+    }
+
+    /// Carries out `fault dns`.
     fn disturb_lookups(&self, machine: &Machine, how: &str) -> Result<(), String> {
+        if !self.driver.network().has_name_server() {
+            return Err("set `name_server = true` at the top of the file".into());
+        }
+
         match (how, how.strip_prefix("slow ")) {
-            _ if !self.driver.network().has_name_server() => {
-                return Err("set `name_server = true` at the top of the file".into());
-            }
             ("fail", _) => machine.fail_lookups(),
             ("vanish", _) => machine.hide_name_while_down(),
             ("ok", _) => machine.restore_lookups(),
@@ -161,25 +235,26 @@ impl Run<'_> {
     }
 
     /// Deploys a version to a machine, or to those of a group in turn, and waits for each.
-    async fn roll_out(&self, name: &str, is_new: bool) -> Result<(), String> {
+    async fn roll_out(&self, name: &str, version: Version) -> Result<(), String> {
         let mut members: Vec<_> =
             self.machines.members.iter().filter(|member| member.group_name == name).collect();
         if members.is_empty() {
             members.push(self.member(name)?);
         }
         for member in members {
-            match (&member.group.table.upgrade, is_new) {
-                (None, _) => {
-                    return Err(format!("[machines.{}] has no `upgrade`", member.group_name));
-                }
-                (_, true) => member.machine.deploy(),
-                (_, false) => member.machine.roll_back(),
+            if member.group.table.upgrade.is_none() {
+                return Err(format!("[machines.{}] has no `upgrade`", member.group_name));
+            }
+            match version {
+                Version::New => member.machine.deploy(),
+                Version::Old => member.machine.roll_back(),
             }
             self.machines.await_start(member).await;
         }
         Ok(())
     }
 
+    /// Finds a machine by its name, or else by an alias.
     fn member(&self, name: &str) -> Result<&Member<'_>, String> {
         let members = &self.machines.members;
         let names: Vec<_> = members.iter().map(|member| self.driver.name(member.id)).collect();
@@ -189,4 +264,14 @@ impl Run<'_> {
         let unknown = || format!("no machine {name:?}: expected one of {}", names.join(", "));
         index.map(|index| &members[index]).or_else(alias).ok_or_else(unknown)
     }
+}
+
+#[test]
+fn each_verb_that_injects_a_fault_has_a_kind() {
+    let lists = USAGE.lines().skip(1).filter_map(|line| line.trim().split(':').next());
+    let verbs = lists.flat_map(|list| list.split(", "));
+
+    let without_kind = Vec::from_iter(verbs.filter(|verb| kind_of(verb).is_none()));
+    let expected = ["resume", "rejoin", "wait-ready", "repair", "release", "wait-for-output"];
+    assert_eq!(without_kind, expected);
 }

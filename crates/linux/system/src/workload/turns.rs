@@ -1,8 +1,11 @@
 //! Hands the calls of a case to one client program.
 //!
-//! The client goes on at the time of its first call. It takes each call either by reading a
-//! line of the plan, or by writing an invocation. In a paced case, that returns only when the call
-//! is due.
+//! A *call* is the case's permission for a client to start its next operation, and has a time. A
+//! *turn* is a call that the client has taken. The client takes one in either of two ways: it reads
+//! a line of the *plan*, the file `$TRIBUNAL_PLAN`, or it writes an invocation to the history.
+//!
+//! A client always waits for the time of its first call. In a *paced* case, each later read or
+//! write also blocks until its call is due, so that a fault can be aimed at that operation.
 
 use super::Run;
 use super::plan::{FinalCalls, Line};
@@ -14,25 +17,29 @@ use std::task::Poll;
 use std::time::Duration;
 use world::Kind;
 
+/// The calls of one client, and the faults that the case has placed on them.
 pub(crate) struct Turns<'a> {
     run: &'a Run<'a>,
+    /// The client's number. The setup, the script and `final` have none, and get no calls.
     client: Option<u16>,
-    /// The number of calls in all, and the number that it has taken.
+    /// The number of its calls in all.
     pub(crate) count: u16,
+    /// The number of calls that it has taken.
     taken: Cell<u16>,
     /// The call that it has taken last, until an operation uses that.
     pub(crate) ready: RefCell<Option<Turn>>,
     /// The id of its first call, until it reads the plan.
     first: Cell<Option<u32>>,
+    /// Whether it has read a line of the plan.
     pub(crate) reads_plan: Cell<bool>,
     /// The server of the latest line of the plan, if that names one.
     pub(super) server: Cell<Option<NodeId>>,
     /// The latest call, if it has a fault that repeats its requests.
-    repeat: RefCell<Option<(u32, CallFault)>>,
+    repeat: RefCell<Option<Repeat>>,
     /// Whether a request has been repeated since the client last had no open operation.
     pub(crate) has_copy: Cell<bool>,
-    /// The fault that is about to kill the client, and its time.
-    crash: Cell<Option<(Duration, CallFault)>>,
+    /// The fault that is about to kill the client.
+    crash: Cell<Option<Crash>>,
     /// If its operations are no calls of the case: the time after which it is killed.
     limit: Option<Duration>,
     /// Whether it takes calls until the case has no more, however many that are.
@@ -41,10 +48,22 @@ pub(crate) struct Turns<'a> {
     final_calls: Cell<Option<FinalCalls>>,
 }
 
+/// A fault that delivers the HTTP requests of a call a second time.
+#[derive(Clone)]
+pub(super) struct Repeat {
+    pub(super) call: u32,
+    pub(super) fault: CallFault,
+}
+
+/// A fault that kills the client at a time.
+struct Crash {
+    at: Duration,
+    fault: CallFault,
+}
+
 impl<'a> Turns<'a> {
     pub(crate) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
-        let (taken, ready, first, reads_plan, repeat, has_copy, crash) = Default::default();
-        let (client, count) = (role.client(), role.client().map_or(0, |_| operations));
+        let client = role.client();
         let has_servers = run.workload.servers.is_some();
         let replaces_final = has_servers && role == Role::Final && run.workload.r#final.is_none();
         Self {
@@ -52,15 +71,15 @@ impl<'a> Turns<'a> {
             final_calls: Cell::new(replaces_final.then(|| FinalCalls::new(run))),
             run,
             client,
-            count,
-            taken,
-            ready,
-            first,
-            reads_plan,
+            count: if client.is_some() { operations } else { 0 },
+            taken: Cell::default(),
+            ready: RefCell::default(),
+            first: Cell::default(),
+            reads_plan: Cell::default(),
             server: Cell::default(),
-            repeat,
-            has_copy,
-            crash,
+            repeat: RefCell::default(),
+            has_copy: Cell::default(),
+            crash: Cell::default(),
             limit: None,
         }
     }
@@ -72,38 +91,56 @@ impl<'a> Turns<'a> {
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
     pub(crate) async fn advance(&self, waits: bool) -> Option<u32> {
-        let (driver, nth) = (self.run.driver, self.taken.get());
-        self.ready.take().into_iter().for_each(|unused| driver.calls().skip(unused));
-        let client = self.client.filter(|_| self.remain())?;
-        let id = match driver.seed() {
-            _ if self.limit.is_some() => Some(self.run.fresh_line.get()),
-            // The first run has no case.
-            None => {
-                Some(u32::from(nth) * u32::from(self.run.workload.clients()) + u32::from(client))
-            }
-            Some(_) => {
-                self.ready.replace(driver.calls().turn(client, waits).await);
-                self.ready.borrow().as_ref().map(Turn::id)
-            }
+        let driver = self.run.driver;
+        if let Some(unused) = self.ready.take() {
+            driver.calls().skip(unused);
+        }
+        let client = self.client?;
+        if !self.remain() {
+            return None;
+        }
+
+        let nth = self.taken.get();
+        let id = if self.limit.is_some() {
+            // The requests that only decide recovery are no calls of the case.
+            Some(self.run.fresh_line.get())
+        } else if driver.seed().is_none() {
+            // The first run has no case, so its ids simply alternate between the clients.
+            Some(u32::from(nth) * u32::from(self.run.workload.clients()) + u32::from(client))
+        } else {
+            self.ready.replace(driver.calls().turn(client, waits).await);
+            self.ready.borrow().as_ref().map(Turn::id)
         };
         self.run.fresh_line.update(|fresh| fresh.max(id.unwrap_or(0) + 1));
         self.taken.set(nth.saturating_add(1));
+
         self.repeat.take();
-        for fault in id.into_iter().flat_map(|id| driver.faults().on_call(id)) {
-            match fault.kind {
-                Kind::ClientCrash { after } => self.crash.set(Some((driver.now() + after, fault))),
-                _ => _ = self.repeat.replace(id.map(|id| (id, fault))),
-            }
+        if let Some(call) = id {
+            self.arm_faults(call);
         }
         id
     }
 
-    /// Returns the current call and its fault, if that repeats the request that is being sent.
-    pub(crate) async fn repeat(&self) -> Option<(u32, CallFault)> {
+    /// Notes the faults that the case has placed on a call.
+    fn arm_faults(&self, call: u32) {
+        let driver = self.run.driver;
+        for fault in driver.faults().on_call(call) {
+            if let Kind::ClientCrash { after } = fault.kind {
+                self.crash.set(Some(Crash { at: driver.now() + after, fault }));
+            } else {
+                self.repeat.replace(Some(Repeat { call, fault }));
+            }
+        }
+    }
+
+    /// Returns the fault of the current call, if that repeats the request that is being sent.
+    pub(super) async fn repeat(&self) -> Option<Repeat> {
         // A client that reports no operations makes one call for each such request.
         let is_silent = self.run.workload.check.is_none() && !self.reads_plan.get();
         if is_silent && self.first.take().is_none() {
-            self.advance(false).await;
+            // The request is on its way already, so it cannot wait for the time of that call.
+            let waits = false;
+            self.advance(waits).await;
         }
         self.repeat.borrow().clone()
     }
@@ -115,13 +152,14 @@ impl<'a> Turns<'a> {
         }
         let driver = self.run.driver;
         loop {
-            // The task that sets this also polls this future afterwards.
-            let (at, fault) =
+            // This needs no waker: the task that arms a crash also polls this future afterwards.
+            let Crash { at, fault } =
                 poll_fn(|_| self.crash.take().map_or(Poll::Pending, Poll::Ready)).await;
             tokio::time::sleep(at.saturating_sub(driver.now())).await;
-            if self
-                .client
-                .is_some_and(|client| driver.faults().inject(&fault, client, "client crash"))
+
+            // A crash that is due after the heal is not injected.
+            if let Some(client) = self.client
+                && driver.faults().inject(&fault, client, "client crash")
             {
                 return;
             }
@@ -136,6 +174,18 @@ impl<'a> Turns<'a> {
     /// Takes the first call. With `waits`, first waits for its time.
     pub(crate) async fn start(&self, waits: bool) {
         self.first.set(self.advance(waits).await);
+    }
+
+    /// Waits for the time of the first call, and takes it.
+    pub(super) async fn start_when_due(&self) {
+        let waits = true;
+        self.start(waits).await;
+    }
+
+    /// Like [`take`](Self::take), but never waits for the time of a call.
+    pub(super) async fn take_without_waiting(&self) -> Option<Turn> {
+        let is_busy = true;
+        self.take(is_busy).await
     }
 
     /// Returns the call of an operation that starts. `is_busy` is whether another one is open.
@@ -163,24 +213,26 @@ impl<'a> Turns<'a> {
             return Some(line);
         }
 
-        let (number, assignment) = loop {
+        let line = loop {
             let number = match self.first.take() {
                 None => self.advance(calls.is_paced()).await?,
                 Some(first) => first,
             };
-            // An operator's command only borrows the client's machine.
+            // An `admin` command runs on the client's machine, but the client never sees its line.
             match calls.assignment(number) {
                 Some(Assignment { role: CallRole::Admin(name), server }) => {
                     self.run.administer(self.client?, self.ready.take(), name, server).await;
                 }
-                assignment => break (number, assignment),
+                assignment => break Line { number, assignment },
             }
         };
+
+        // Without a history, the story would not show this call.
         if self.run.workload.check.is_none() {
-            calls.note_turn(self.client?, number);
+            calls.note_turn(self.client?, line.number);
         }
-        self.server.set(assignment.map(|assignment| assignment.server));
-        Some(Line { number, assignment })
+        self.server.set(line.assignment.map(|assignment| assignment.server));
+        Some(line)
     }
 
     /// Answers each read of the plan with its next line.

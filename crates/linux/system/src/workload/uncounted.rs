@@ -7,6 +7,9 @@ use super::Run;
 use service::driver::{Fact, UncountedOutput};
 use std::collections::BTreeMap;
 
+/// The value of a command that has no `$TRIBUNAL_VALUE`. Those of updates start at 1.
+pub(super) const NO_VALUE: u32 = 0;
+
 /// A command that does not count as a success.
 pub(super) struct Uncounted {
     /// Completes a sentence about the command, as in "prints `busy`, unlike a success".
@@ -66,7 +69,9 @@ impl Run<'_> {
         let Tally { outputs, calm_runs } = self.tally.take();
         let evidence = self.driver.evidence();
 
-        outputs.into_values().for_each(|output| evidence.add_fact(Fact::Uncounted(output)));
+        for output in outputs.into_values() {
+            evidence.add_fact(Fact::Uncounted(output));
+        }
         for (command, runs) in calm_runs {
             evidence.add_fact(Fact::CalmRuns { command: command.to_owned(), runs });
         }

@@ -143,7 +143,7 @@ impl Requester<'_> {
         self.run.driver.recovery().idle_until(at).await;
 
         // A machine may have restarted meanwhile, so wait until all are ready.
-        self.run.machines.recover(false).await;
+        self.run.machines.await_all_running().await;
         self.insist(Part::LateState).await;
     }
 

@@ -58,7 +58,8 @@ impl Requester<'_> {
         };
         reply.follows_fault = driver.requests().has_had_fault();
 
-        // A journey's reads get new keys whenever a write is half done, and show errors by status.
+        // An unfamiliar shape does not mean an error for a journey's reads. They show errors by
+        // their statuses, and their shape also changes whenever a write is half done.
         let has_only_reads =
             part.is_state() && self.requests.is_journey && self.run.workload.state.is_none();
         if !has_only_reads && self.has_error_shape(&function, &reply) {
@@ -124,7 +125,8 @@ impl Requester<'_> {
         Reply { text: section(STATE, &own.text) + &reads.text, ..own }
     }
 
-    /// Only a fault can cut a reply short, and the repeats and the state come after all faults.
+    /// Returns whether a fault can have cut a reply short. Repeats and readings of the state come
+    /// after all faults.
     fn can_be_cut(self, part: Part) -> bool {
         matches!(part, Part::Request(_)) && self.run.driver.requests().has_had_fault()
     }
@@ -155,7 +157,7 @@ impl Requester<'_> {
             return unanswered("its machine is down");
         };
 
-        // They must be known before the reply's summary is cut.
+        // Secrets must be masked before the reply's summary is shortened, which could split one.
         let mut secrets = credentials::of_output(&String::from_utf8_lossy(&recorded.output.stdout));
         secrets.extend(recorded.connections.iter().flat_map(credentials::of_transcript));
         self.hide(&secrets);

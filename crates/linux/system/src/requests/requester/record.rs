@@ -19,7 +19,10 @@ use wire::http::{Connection, Frame};
 
 /// The most requests of a script. This also ends one that polls forever.
 const MAX_REQUESTS: usize = 1000;
+/// The client on whose machine the script runs.
 const CLIENT: u16 = 0;
+/// How much sooner the script times out than the whole first run, whose message helps less.
+const TIMEOUT_LEAD: Duration = Duration::from_millis(2);
 
 /// What the script has sent so far.
 #[derive(Default)]
@@ -52,8 +55,10 @@ impl Requester<'_> {
 
         // `curl -f` does not read the body of an error, which says why the script has failed.
         let mut replies = self.take_replies();
-        for connection in connections.iter_mut().filter(|_| !output.status.success()) {
-            connection.read = replies.remove(&connection.stream).unwrap_or_default();
+        if !output.status.success() {
+            for connection in &mut connections {
+                connection.read = replies.remove(&connection.stream).unwrap_or_default();
+            }
         }
 
         let mut omissions = BTreeSet::new();
@@ -77,15 +82,19 @@ impl Requester<'_> {
     async fn run_tapped(self, script: &str, recorder: &mut Recorder) -> Result<Recorded, String> {
         let Run { driver, machines, system, .. } = self.run;
         let network = driver.network();
-        machines.members.iter().for_each(|member| network.tap(CLIENT, member.id));
+        for member in &machines.members {
+            network.tap(CLIENT, member.id);
+        }
 
         let began = driver.now();
         let listen = async {
             loop {
                 let sent = network.sent_by(CLIENT).await;
+                let Some(to) = self.destination(sent.to) else { continue };
                 // On an even stream, the script answers a machine, as for a webhook.
-                let to = self.destination(sent.to).filter(|_| sent.stream % 2 == 1);
-                let Some(to) = to else { continue };
+                if sent.stream % 2 == 0 {
+                    continue;
+                }
                 match recorder.add(&sent, to, driver.now() - began) {
                     Ok(credentials) => self.hide(&credentials),
                     Err(why) => return why,
@@ -93,14 +102,13 @@ impl Requester<'_> {
             }
         };
 
-        // The caller has the same limit, with a less helpful message.
         let limit = system.file.finish_timeout();
         let command = self.run.command(Some(script));
         tokio::select! {
             biased;
             why = listen => Err(why),
             recorded = driver.commands().exec_recorded(Some(CLIENT), &command) => Ok(recorded),
-            () = sleep(limit.saturating_sub(Duration::from_millis(2))) => Err(format!(
+            () = sleep(limit.saturating_sub(TIMEOUT_LEAD)) => Err(format!(
                 "the journey is still running after {limit:?} of simulated time. It must exit: \
                  check what it waits for, or raise `finish_timeout`"
             )),
@@ -221,7 +229,8 @@ impl Recorder {
             let rest = unread.entry(stream).or_default();
             let title = format!("{} to {}", request.method, request.to.machine);
 
-            // A client that wants only the status need not read the body.
+            // A client that wants only the status need not read the body. Parsing the response as
+            // that of a HEAD request accepts it without one.
             let frame = Frame::response(rest, &title).or_else(|| Frame::response(rest, "HEAD "));
             let Some(frame) = frame else {
                 omissions.insert(format!("a {title} whose reply it has not read"));
@@ -230,7 +239,8 @@ impl Recorder {
             *rest = &rest[frame.len..];
 
             let response = Response::new(&frame);
-            let upgrade = response.headers.get("upgrade").filter(|_| response.status == 101);
+            let upgrade =
+                if response.status == 101 { response.headers.get("upgrade") } else { None };
             if upgrade == Some("h2c") {
                 return Err(unreadable("HTTP/2", &request.to));
             } else if upgrade.is_some() || response.headers.has_type("text/event-stream") {

@@ -20,7 +20,7 @@ pub(super) use dialect::Dialect;
 use super::Run;
 use super::ended::Ended;
 use super::plan::Line;
-use super::uncounted::{Cause, Uncounted};
+use super::uncounted::{Cause, NO_VALUE, Uncounted};
 use crate::config::transactions::Transactions;
 use node::NodeId;
 use serde_json::{Value, json};
@@ -75,7 +75,7 @@ impl<'a> Transaction<'a> {
         let is_aborted = ended.as_ref().is_ok_and(|ended| self.dialect().is_aborted(ended));
 
         let result = ended.and_then(|ended| self.lists(&ended));
-        self.run.note_result(FUNCTION, 0, result.as_ref().err());
+        self.run.note_result(FUNCTION, NO_VALUE, result.as_ref().err());
         let completion = match result {
             Ok(lists) => json!({ "type": "ok", "value": self.plan.to_json(&lists) }),
             Err(why) if is_aborted => json!({ "type": "fail", "error": why.text }),
@@ -106,7 +106,8 @@ impl Run<'_> {
     fn appended_keys(&self) -> BTreeSet<u64> {
         let history = self.history.borrow();
         let steps = history.entries.iter().filter_map(|entry| entry.fields["value"].as_array());
-        let key = |step: &Value| step[1].as_u64().filter(|_| step[0] == "append");
+        // An append is written as `["append", key, value]`.
+        let key = |step: &Value| if step[0] == "append" { step[1].as_u64() } else { None };
         steps.flatten().filter_map(key).collect()
     }
 
