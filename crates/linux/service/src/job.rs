@@ -31,7 +31,8 @@ pub(crate) struct Job {
     pub(crate) snapshots: Option<Snapshots>,
 }
 
-/// The connection to the engine. The newest process that has it serves the next request.
+/// The connection to the engine. A fork server, its snapshots and the cases' processes inherit it,
+/// and the newest of them that is alive serves the next request.
 pub(crate) struct Server {
     pub(crate) host: Host,
     pub(crate) options: Options,
@@ -41,6 +42,7 @@ impl Server {
     /// Waits for the next valid request. Returns `None` once the engine has hung up.
     pub(crate) fn receive(&self) -> Option<(Job, Request)> {
         loop {
+            // A broken connection counts as a hang-up.
             let (request, _) = self.host.receive::<Request>().ok()??;
             match parse_case(&request.case) {
                 Ok(case) => return Some((Job::new(case, self.options, &request), request)),
@@ -67,17 +69,22 @@ impl Server {
 }
 
 impl Job {
+    /// Creates the job for a request, with a time limit that suits its case.
     fn new(case: ServiceCase, options: Options, request: &Request) -> Self {
         let Request { course, detail, snapshots, .. } = *request;
         let attempt = request.attempt.clone();
-        // A long fault period needs more time, because more of the service's timers fire during it.
-        // A scheduled case's length is not known yet. If it is too slow, it runs again as planned.
-        let spans = match course {
+
+        let deadlines = match course {
+            // A rerun with other waits may cover minutes of virtual time.
             _ if attempt.patience != Patience::None => MAX_DEADLINES.into(),
+            // Its length is not known yet. If it is too slow, it runs again as planned.
             Course::Scheduled(..) => 1,
+            // More of the service's timers fire during a long fault period.
             _ => case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs(),
         };
-        let deadline = request.deadline.saturating_mul(spans.clamp(1, MAX_DEADLINES.into()) as u32);
+        let deadlines = deadlines.clamp(1, MAX_DEADLINES.into()) as u32;
+        let deadline = request.deadline.saturating_mul(deadlines);
+
         // Allow extra time to collect stacks, because a timeout would make the failure look flaky.
         let extra = if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
         let deadline = Some(deadline.saturating_add(extra));

@@ -50,7 +50,7 @@ pub(crate) enum Course {
     /// machines can idle for this long at an acceptable cost, and those without a list of their own
     /// get only these kinds of faults.
     Scheduled(Brief, u32, Duration, Option<Faults>),
-    /// The case up to this time, and then this seed.
+    /// The case up to this time in nanoseconds, and then this seed.
     Branched(u64, u64),
 }
 
@@ -89,7 +89,7 @@ pub(crate) enum Patience {
 pub(crate) enum Snapshots {
     /// One, at the end of the shared start.
     Start,
-    /// As many as are worth their cost, before this time.
+    /// As many as are worth their cost, before this time in nanoseconds.
     Until(u64),
 }
 
@@ -126,26 +126,24 @@ pub(crate) struct Ran {
 
 impl From<Outcome> for Ran {
     fn from(outcome: Outcome) -> Self {
-        let (evidence, record, scheduled, inputs, refusal, exported) = Default::default();
-        let (payloads, insight, drift) = Default::default();
         Self {
             outcome,
-            evidence,
+            evidence: Evidence::default(),
             observed: Observed::default(),
             liveness: Liveness::default(),
             log: Vec::new(),
             struck: Vec::new(),
             exchanges: Vec::new(),
             horizon: None,
-            record,
-            payloads,
-            insight,
-            drift,
-            scheduled,
-            inputs,
-            refusal,
+            record: Record::default(),
+            payloads: Payloads::default(),
+            insight: Insight::default(),
+            drift: Vec::new(),
+            scheduled: None,
+            inputs: BTreeMap::new(),
+            refusal: None,
             needs_late_clients: false,
-            exported,
+            exported: None,
         }
     }
 }
@@ -209,7 +207,7 @@ impl Prepared {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Request {
-    /// The case, as TOML.
+    /// The case, as TOML or JSON. See `scenario::text`.
     pub(super) case: String,
     pub(super) course: Course,
     pub(super) attempt: Attempt,

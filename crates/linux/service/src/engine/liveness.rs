@@ -1,7 +1,9 @@
 //! Decides whether a Rust test's [`Suspicion`] is a violation.
 //!
-//! 1. It is excused if the operations in question may wait. *Controls* show whether they do.
-//! 2. Otherwise the case runs again, with all the time that its servers may take.
+//! 1. It is excused if the operations in question may wait, as a `pop` of an empty queue does.
+//!    *Controls* show whether they do: runs without faults in which one client repeats them.
+//! 2. Otherwise the case runs again, with all the time that its servers may take. A suspicion that
+//!    remains and has no excuse is a violation.
 
 use super::processes::Processes;
 use super::reruns::case_as_run;
@@ -18,15 +20,17 @@ use node::NodeId;
 use std::time::Duration;
 use world::{Call, Network, Seed};
 
-/// The fewest calls of a control. It needs more than the case, to use up whatever that has.
+/// The fewest calls of a control. It needs more than the case, so that it uses up any resource,
+/// such as the items of a queue, that the case's calls could have.
 const MIN_REPEATS: usize = 64;
 /// The time in which a control's servers can start and elect a leader, besides `startup_time`.
 const START_TIME: Duration = Duration::from_secs(5);
 /// How long a control waits for each answer, unless the test's clients wait longer.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The most operations that a control tries as the cause of a wait, and as the one that waits.
+/// The most operations that a control tries as the cause of a wait.
 const MAX_CAUSES: usize = 32;
+/// The most unanswered operations for which controls look for such a cause.
 const MAX_WAITERS: usize = 4;
 
 impl Processes {
@@ -55,7 +59,9 @@ impl Processes {
         let waits_alone = |op: &&Data| controls.has_silence(&[op]);
         let waiter = match &suspicion.excuse {
             Excuse::Nothing => None,
-            Excuse::AllWait => shapes.first().copied().filter(|_| shapes.iter().all(waits_alone)),
+            Excuse::AllWait if shapes.iter().all(waits_alone) => shapes.first().copied(),
+            Excuse::AllWait => None,
+            // An operation may also wait only after another one, as when that closes a gate.
             Excuse::SomeWait(silent) => shapes.iter().copied().find(waits_alone).or_else(|| {
                 let mut waiters = ops_of(&case, silent).into_iter().rev().take(MAX_WAITERS);
                 waiters.find(|op| controls.waits_after_another(op))
@@ -64,9 +70,8 @@ impl Processes {
 
         if let Some(op) = waiter {
             ran.liveness.suspicion = None;
-            ran.evidence
-                .facts
-                .insert(Fact::MayWait(one_line(&(self.workload.show)(op).unwrap_or_default())));
+            let text = (self.workload.show)(op).unwrap_or_default();
+            ran.evidence.facts.insert(Fact::MayWait(one_line(&text)));
         }
         ran
     }
@@ -102,12 +107,12 @@ impl Controls<'_> {
     /// Returns whether any call goes unanswered if these operations are repeated in turn. A control
     /// that is cut short proves nothing, so it counts as that too.
     fn has_silence(&self, ops: &[&Data]) -> bool {
-        let control = self.engine.control(self.request, self.repeating(ops), None);
+        let control = self.engine.control(self.request, self.control_case(ops), None);
         control.liveness.has_silence || matches!(control.outcome.verdict, Verdict::Unknown(_))
     }
 
     /// Returns the case of a control. Little of the original remains, so that many cases share it.
-    fn repeating(&self, ops: &[&Data]) -> ServiceCase {
+    fn control_case(&self, ops: &[&Data]) -> ServiceCase {
         let Self { case, engine: Processes { options, .. }, .. } = *self;
         let mut control = starts::prefix(case).unwrap_or_else(|| ServiceCase {
             seed: Seed(0),
@@ -123,6 +128,8 @@ impl Controls<'_> {
 
         let targets = self.targets();
         let round = targets.iter().flat_map(|to| ops.iter().map(move |op| (*to, *op)));
+
+        // Rounding the count up lets cases of similar sizes share a cached control.
         let count = (2 * case.calls.len()).next_power_of_two().max(MIN_REPEATS);
         let calls = round.cycle().take(count.max(targets.len() * ops.len()));
 
@@ -137,9 +144,12 @@ impl Controls<'_> {
     /// requests to its primary, and the two can change places.
     fn targets(&self) -> Vec<NodeId> {
         let ServiceCase { nodes, calls, .. } = self.case;
-        let called = calls.first().map(|call| call.to).filter(|_| self.servers.is_empty());
-        let names =
-            Vec::from_iter(self.servers.iter().chain(&called).map(|id| &nodes[id.index()].name));
+        let mut servers = self.servers.to_vec();
+        // If no machine has answered, the target of the first call counts as the server.
+        if servers.is_empty() {
+            servers.extend(calls.first().map(|call| call.to));
+        }
+        let names = Vec::from_iter(servers.iter().map(|id| &nodes[id.index()].name));
 
         let all = (0..).map(NodeId).zip(nodes);
         all.filter(|(_, node)| names.contains(&&node.name)).map(|(id, _)| id).collect()

@@ -27,9 +27,17 @@ const MAX_VARIANTS: usize = 32;
 struct Variant {
     /// The index of the value of each setting so far.
     values: Vec<usize>,
-    /// The name and the hash of each disk.
+    /// The name of each disk.
     names: Vec<String>,
+    /// The hash of each disk.
     hashes: Vec<u64>,
+}
+
+/// The disks from one run of the steps.
+struct Disks {
+    hashes: Vec<u64>,
+    /// All of them, encoded.
+    bytes: Vec<u8>,
 }
 
 /// Runs the steps that prepare a test's disks, and returns their results and the encoded disks.
@@ -43,8 +51,11 @@ pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>
     }
 
     let settings = std::mem::take(&mut prepared.varied);
-    let (names, hashes) = (prepared.names.clone(), prepared.hashes.clone());
-    let mut variants = vec![Variant { values: Vec::new(), names, hashes }];
+    let mut variants = vec![Variant {
+        values: Vec::new(),
+        names: prepared.names.clone(),
+        hashes: prepared.hashes.clone(),
+    }];
 
     for setting in &settings {
         // A whole system resumes at one date, and takes too long to prepare for each value.
@@ -56,7 +67,7 @@ pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>
                 let (other, bytes) = run_steps(name, limits, values)
                     .map_err(|why| why + &describe(&settings, values))?;
                 prepared.add_findings(other.run, &describe(&settings, values));
-                Ok((other.hashes, bytes))
+                Ok(Disks { hashes: other.hashes, bytes })
             };
             added = vary_disks(setting, &variants, &mut disks, &mut run)?;
         } else if setting.values.len() > 1 {
@@ -64,7 +75,10 @@ pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>
         }
 
         prepared.names.extend(added.iter().flat_map(|variant| variant.names.clone()));
-        variants.iter_mut().for_each(|variant| variant.values.push(0));
+        // The earlier variants have this setting's usual value, which is its first.
+        for variant in &mut variants {
+            variant.values.push(0);
+        }
         variants.extend(added);
     }
     Ok((prepared, disks))
@@ -76,7 +90,7 @@ fn vary_disks(
     setting: &Varied,
     known: &[Variant],
     disks: &mut Vec<u8>,
-    run: &mut impl FnMut(&[usize]) -> Result<(Vec<u64>, Vec<u8>), String>,
+    run: &mut impl FnMut(&[usize]) -> Result<Disks, String>,
 ) -> Result<Vec<Variant>, String> {
     let mut added = Vec::new();
     let mut joined = disks.clone();
@@ -84,7 +98,7 @@ fn vary_disks(
     for base in known {
         for index in 1..setting.values.len() {
             let values = [&base.values[..], &[index]].concat();
-            let (hashes, bytes) = run(&values)?;
+            let Disks { hashes, bytes } = run(&values)?;
             has_effect |= hashes != base.hashes;
             joined = execution::join_disks(&joined, &bytes);
 

@@ -10,6 +10,9 @@
 //! - Replays, exports and a failure's story always run cold. So does every failure before it is
 //!   reported, in its shrunk form at least, and a sample of the passing cases.
 //! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
+//!
+//! A run from a snapshot is *warm*. A *variant* is a case that the shrinker or `why` derives from a
+//! failing one. A *halt* is a run that is aborted without a verdict, for example by a timeout.
 
 use super::Limits;
 use super::requests::judging::Judge;
@@ -34,8 +37,7 @@ use std::time::Duration;
 use world::Digest;
 use world::parts::nanos;
 
-/// After this many consecutive halts, the remaining cases are skipped, because halts are slow. A
-/// halt is a run that is aborted without a verdict, for example by a timeout.
+/// After this many consecutive halts, the remaining cases are skipped, because halts are slow.
 const MAX_HALTS: u32 = 3;
 
 /// The most failing runs whose events are kept. Candidates may fail in other ways than the best
@@ -110,8 +112,8 @@ pub(super) struct Processes {
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     mode: Mode,
-    /// The number of consecutive cases that have halted, and the last one's outcome.
-    halts: (u32, Option<Outcome>),
+    /// The halts of the latest cases, if the very last one has halted.
+    halts: Option<Halts>,
     /// Whether a case has failed. If so, halts are not counted, so that shrinking can continue.
     has_failed: bool,
     /// Whether a case has been sent to a fork server.
@@ -119,9 +121,9 @@ pub(super) struct Memory {
     /// The outcomes of the shrinker's candidates.
     outcomes: BTreeMap<u64, Outcome>,
     /// The latest failing runs that have events.
-    records: Vec<(u64, Detail, Ran)>,
+    records: Vec<RecordedRun>,
     /// The inputs of the latest cold run.
-    inputs: Option<(u64, BTreeMap<String, String>)>,
+    inputs: Option<Inputs>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
     /// The run of the only case of a command that shows one.
@@ -136,7 +138,31 @@ pub(super) struct Memory {
     pub(super) patient_runs: Vec<(Request, Ran)>,
 }
 
+/// Consecutive cases that have halted.
+#[derive(Debug)]
+struct Halts {
+    count: u32,
+    last: Outcome,
+}
+
+/// A failing run with its events.
+#[derive(Debug)]
+struct RecordedRun {
+    case_hash: u64,
+    detail: Detail,
+    ran: Ran,
+}
+
+/// The files that the programs of one case have read.
+#[derive(Clone, Debug)]
+struct Inputs {
+    case_hash: u64,
+    /// The host's path of each file.
+    paths: BTreeMap<String, String>,
+}
+
 impl Memory {
+    /// Forgets the results that may have come from snapshots.
     fn forget_variants(&mut self) {
         self.outcomes.clear();
         self.records.clear();
@@ -150,6 +176,7 @@ pub(super) fn hash(case: &str) -> u64 {
     digest.value()
 }
 
+/// Returns whether two runs have the same digest and the same failure, if any.
 fn agree(one: &Outcome, other: &Outcome) -> bool {
     let signature = |outcome: &Outcome| outcome.verdict.anomaly().map(Anomaly::signature);
     one.digest == other.digest && signature(one) == signature(other)
@@ -163,34 +190,46 @@ pub(super) fn message_of(verdict: &mut Verdict) -> Option<&mut String> {
     }
 }
 
-/// Records whether a swept case's fault has struck, and names its step and the faults in a failure.
-fn note_faults(case: &ServiceCase, Ran { outcome, evidence, struck, log, .. }: &mut Ran) {
-    let step = sweep::step_name(case);
-    evidence
-        .facts
-        .extend(sweep::has(case).then_some(Fact::Swept(step.is_none() || !struck.is_empty())));
-    let scene = scenes::scene_of(case);
-    evidence.facts.extend(scene.map(|write| Fact::Scene(write.to_owned())));
-    for write in scenes::calls_of(case).into_iter().filter(|_| scene.is_some()) {
-        evidence.facts.insert(Fact::Sent { write, result: CaseResult::Holds });
+/// Records the scene of a case, and for a swept one whether its fault has struck.
+fn add_sweep_facts(case: &ServiceCase, Ran { evidence, struck, .. }: &mut Ran) {
+    if sweep::has(case) {
+        // A case without a step has no fault that could miss.
+        let has_struck = sweep::step_name(case).is_none() || !struck.is_empty();
+        evidence.facts.insert(Fact::Swept(has_struck));
     }
 
+    if let Some(scene) = scenes::scene_of(case) {
+        evidence.facts.insert(Fact::Scene(scene.to_owned()));
+        for write in scenes::calls_of(case) {
+            // The ledger replaces this result with the case's own.
+            evidence.facts.insert(Fact::Sent { write, result: CaseResult::Holds });
+        }
+    }
+}
+
+/// Adds the scene, the step of the sweep and the faults to the message of a failure.
+fn describe_faults(case: &ServiceCase, Ran { outcome, struck, log, .. }: &mut Ran) {
     let Verdict::Violated(Anomaly { message, .. }) = &mut outcome.verdict else { return };
-    let scene = scene.map(|write| format!("\n  scene    the journey just before {write}"));
-    let step =
-        step.filter(|_| !struck.is_empty()).map(|name| format!("\n  step     {}", one_line(name)));
-    let faults = struck.iter().filter(|_| !log.is_empty()).take(MAX_FAULTS);
-    let lines: String = scene
-        .into_iter()
-        .chain(step)
-        .chain(faults.map(|fault| format!("\n  fault    {fault}")))
-        .collect();
-    // The quoted output of a program belongs to the first line.
-    let is_quote = |(at, _): &(usize, &str)| message[*at..].starts_with("\n   ");
-    let at = message
-        .match_indices('\n')
-        .find(|newline| !is_quote(newline))
-        .map_or(message.len(), |newline| newline.0);
+
+    let mut lines = String::new();
+    if let Some(write) = scenes::scene_of(case) {
+        lines += &format!("\n  scene    the journey just before {write}");
+    }
+    if let Some(step) = sweep::step_name(case)
+        && !struck.is_empty()
+    {
+        lines += &format!("\n  step     {}", one_line(step));
+    }
+    // Only a run of `[requests]` has a log.
+    if !log.is_empty() {
+        for fault in struck.iter().take(MAX_FAULTS) {
+            lines += &format!("\n  fault    {fault}");
+        }
+    }
+
+    // The lines follow the first one, and the indented output of a program that it quotes.
+    let mut newlines = message.match_indices('\n').map(|(at, _)| at);
+    let at = newlines.find(|at| !message[*at..].starts_with("\n   ")).unwrap_or(message.len());
     message.insert_str(at, &lines);
 }
 
@@ -269,16 +308,20 @@ impl Processes {
             Some(failing) => nanos(starts::divergence(failing, case)),
             None => u64::MAX,
         };
+
+        // Snapshots are useful only up to the time at which this run leaves the failing one.
         let until = match course {
             Course::Branched(at, _) => self.allows_snapshots().then_some(at),
             _ => case.as_ref().map(divergence),
         };
         let snapshots = until.map(Snapshots::Until);
+
         let ran = self.run(Request { snapshots, ..self.request(text, course, detail) });
         if ran.outcome.verdict.is_violated() && course == Course::Planned {
             self.memory().failing = case;
         }
-        // A halt may be due to a busy host.
+
+        // A halt may be due to a busy host, so it is not remembered.
         if course == Course::Planned && !matches!(ran.outcome.verdict, Verdict::Unknown(_)) {
             self.memory().outcomes.insert(hash(text), ran.outcome.clone());
         }
@@ -292,15 +335,16 @@ impl Processes {
 
     /// Returns a recent failing run of this case with this detail, or else calls `run`.
     pub(super) fn recorded(&self, case: &str, detail: Detail, run: impl FnOnce() -> Ran) -> Ran {
-        let key = (hash(case), detail);
-        if let Some((.., ran)) =
-            self.memory().records.iter().find(|record| (record.0, record.1) == key)
-        {
-            return ran.clone();
+        let case_hash = hash(case);
+        let is_same = |known: &&RecordedRun| known.case_hash == case_hash && known.detail == detail;
+        if let Some(known) = self.memory().records.iter().find(is_same) {
+            return known.ran.clone();
         }
-        let (ran, mut memory) = (run(), self.memory());
+
+        let ran = run();
         if ran.outcome.verdict.is_violated() {
-            memory.records.insert(0, (key.0, detail, ran.clone()));
+            let mut memory = self.memory();
+            memory.records.insert(0, RecordedRun { case_hash, detail, ran: ran.clone() });
             memory.records.truncate(MAX_RECORDS);
         }
         ran
@@ -308,8 +352,11 @@ impl Processes {
 
     /// Returns the host's path of each file that a case's programs read.
     pub(super) fn input_paths(&self, case: &str) -> BTreeMap<String, String> {
-        let known = self.memory().inputs.clone().filter(|(of, _)| *of == hash(case));
-        known.map_or_else(|| self.run_cold(case, Detail::Outcome).inputs, |(_, inputs)| inputs)
+        let latest = self.memory().inputs.clone();
+        match latest {
+            Some(inputs) if inputs.case_hash == hash(case) => inputs.paths,
+            _ => self.run_cold(case, Detail::Outcome).inputs,
+        }
     }
 
     fn allows_snapshots(&self) -> bool {
@@ -318,12 +365,14 @@ impl Processes {
 
     /// Parses a case, if other cases can use its snapshots.
     pub(super) fn with_start(&self, case: &str) -> Option<ServiceCase> {
-        parse_case(Some(case).filter(|_| self.allows_snapshots())?)
-            .ok()
-            .filter(|case| starts::of(case).is_some())
+        if !self.allows_snapshots() {
+            return None;
+        }
+        parse_case(case).ok().filter(|case| starts::of(case).is_some())
     }
 
-    /// Implements `Engine::blame_snapshots`.
+    /// Returns whether a case's warm run differs from its cold one, and stops using snapshots if
+    /// so.
     pub(super) fn audit(&self, case: &str) -> bool {
         if self.with_start(case).is_none() {
             return false;
@@ -343,15 +392,18 @@ impl Processes {
         run: fn(&Self, Request) -> Ran,
     ) -> Option<Ran> {
         let ran = run(self, cold.clone());
-        // A halt has no digest.
-        if agree(&ran.outcome, warm)
-            || ran.outcome.steps.min(warm.steps) == 0
-            || !agree(&ran.outcome, &run(self, cold.clone()).outcome)
-        {
+        // A halt has no digest to compare.
+        let has_halt = ran.outcome.steps == 0 || warm.steps == 0;
+        if has_halt || agree(&ran.outcome, warm) {
             return None;
         }
+        // If two cold runs differ too, the test is nondeterministic, and no snapshot is to blame.
+        if !agree(&ran.outcome, &run(self, cold.clone()).outcome) {
+            return None;
+        }
+
         let seed = parse_case(&cold.case).ok()?.seed;
-        self.disable(format!(
+        self.disable_snapshots(format!(
             "a run of seed {seed} from a snapshot differed from its cold run. The test went on \
              without snapshots. Unless its Rust code depends on heap addresses, this is a bug in \
              Tribunal: please report it"
@@ -359,7 +411,7 @@ impl Processes {
         Some(ran)
     }
 
-    fn disable(&self, warning: String) {
+    fn disable_snapshots(&self, warning: String) {
         let memory = &mut *self.memory();
         memory.mode = Mode::Off;
         memory.forget_variants();
@@ -391,20 +443,28 @@ impl Processes {
             return None;
         }
 
-        if let Some(why) = ran.as_ref().map_or_else(Some, |ran| ran.refusal.as_ref()) {
-            self.disable(format!("the cases ran without snapshots, which is slower: {why}"));
+        let obstacle = match &ran {
+            Ok(ran) => ran.refusal.as_ref(),
+            Err(why) => Some(why),
+        };
+        if let Some(why) = obstacle {
+            self.disable_snapshots(format!(
+                "the cases ran without snapshots, which is slower: {why}"
+            ));
         }
         let ran = ran.ok()?;
         if self.memory().mode != Mode::Verify {
             return Some(ran);
         }
+
         self.ledger.verified.fetch_add(1, Ordering::Relaxed);
         let cold = Request { snapshots: None, ..request.clone() };
         self.compare(&cold, &ran.outcome, Self::run_once).or(Some(ran))
     }
 
+    /// Returns the final result of a request, after any further runs that its verdict needs.
     pub(super) fn run(&self, request: Request) -> Ran {
-        let case = self.options.has_sweep.then(|| parse_case(&request.case).ok()).flatten();
+        let case = if self.options.has_sweep { parse_case(&request.case).ok() } else { None };
         let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
             Some((judge, case)) => self.run_judged(judge, &request, case),
             None if self.options.client_kind.is_system() => {
@@ -412,7 +472,11 @@ impl Processes {
             }
             None => self.check_liveness(&request, self.run_once(request.clone())),
         };
-        case.iter().for_each(|case| note_faults(case, &mut ran));
+
+        if let Some(case) = &case {
+            add_sweep_facts(case, &mut ran);
+            describe_faults(case, &mut ran);
+        }
         if let Some(message) = message_of(&mut ran.outcome.verdict) {
             *message += &suspects(&ran.evidence.facts);
         }
@@ -420,47 +484,66 @@ impl Processes {
         ran
     }
 
+    /// Serves a request with a single run, which is warm if possible.
     pub(super) fn run_once(&self, mut request: Request) -> Ran {
+        // A run that omits faults is a control or a rerun, and not the case that the user gave.
+        let is_case_itself = request.attempt.omitted.is_empty();
         let is_first = {
             let mut memory = self.memory();
-            if let (MAX_HALTS.., Some(outcome)) = &memory.halts {
-                return outcome.clone().into();
+            if let Some(Halts { count: MAX_HALTS.., last }) = &memory.halts {
+                return last.clone().into();
             }
-            request.attempt.omitted.is_empty() && !std::mem::replace(&mut memory.has_run, true)
+            is_case_itself && !std::mem::replace(&mut memory.has_run, true)
         };
+
         request.shown.echo =
             self.limits.loud && request.detail == Detail::Sources && request.snapshots.is_none();
-        request.shown.strace = self.limits.strace.clone().filter(|_| is_first);
-        let is_planned = request.course == Course::Planned;
-        // A run that captures logs is a rerun, so its output has already been shown.
-        let is_loud = request.shown.echo && !request.logs || request.shown.strace.is_some();
-        request.snapshots.take_if(|_| request.shown.strace.is_some());
-        let ran = request.snapshots.and_then(|_| self.run_warm(&request)).unwrap_or_else(|| {
+        request.shown.strace = if is_first { self.limits.strace.clone() } else { None };
+        // A snapshot would skip some of the system calls to print.
+        if request.shown.strace.is_some() {
             request.snapshots = None;
-            let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
-            let ran = self.serve(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
-            if is_planned && !ran.inputs.is_empty() && request.attempt.omitted.is_empty() {
-                self.memory().inputs = Some((hash(&request.case), ran.inputs.clone()));
-            }
-            ran
-        });
-        // A scheduled run is repeated in the usual way unless it passes.
+        }
+
+        let warm = if request.snapshots.is_some() { self.run_warm(&request) } else { None };
+        let is_warm = warm.is_some();
+        let is_planned = request.course == Course::Planned;
+        let ran = warm.unwrap_or_else(|| self.serve_cold(Request { snapshots: None, ..request }));
+
+        // A scheduled run that does not pass is repeated as a planned one, which counts instead.
         if is_planned || ran.outcome.verdict.holds() {
-            self.count(&ran, request.snapshots.is_some());
+            self.note_result(&ran, is_warm);
         }
         ran
     }
 
-    fn count(&self, Ran { outcome, evidence, .. }: &Ran, is_warm: bool) {
+    /// Serves a request that has no snapshots, and remembers the files that its case has read.
+    fn serve_cold(&self, request: Request) -> Ran {
+        // A run that captures logs is a rerun, so its output has already been shown.
+        let is_loud = (request.shown.echo && !request.logs) || request.shown.strace.is_some();
+        let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
+        let ran = self.serve(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
+
+        let is_as_saved = request.course == Course::Planned && request.attempt.omitted.is_empty();
+        if is_as_saved && !ran.inputs.is_empty() {
+            let inputs = Inputs { case_hash: hash(&request.case), paths: ran.inputs.clone() };
+            self.memory().inputs = Some(inputs);
+        }
+        ran
+    }
+
+    /// Notes whether a run had programs, and counts consecutive halts.
+    fn note_result(&self, Ran { outcome, evidence, .. }: &Ran, is_warm: bool) {
         self.has_programs.fetch_or(evidence.facts.contains(&Fact::Program), Ordering::Relaxed);
+
         let memory = &mut *self.memory();
         match outcome.verdict {
             // The cold run that follows counts instead.
             Verdict::Unknown(_) if is_warm => {}
             Verdict::Unknown(_) if outcome.steps == 0 && !memory.has_failed => {
-                memory.halts = (memory.halts.0 + 1, Some(outcome.clone()));
+                let earlier = memory.halts.as_ref().map_or(0, |halts| halts.count);
+                memory.halts = Some(Halts { count: earlier + 1, last: outcome.clone() });
             }
-            _ => memory.halts = (0, None),
+            _ => memory.halts = None,
         }
     }
 }

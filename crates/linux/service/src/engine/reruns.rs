@@ -44,11 +44,13 @@ impl Processes {
             return self.check_recovery(request, ran);
         }
 
+        // Judge the recovery as if the user had accepted the replies.
         let mut accepted = Ran { horizon: None, ..ran.clone() };
         accepted.outcome.verdict = Verdict::Holds;
         let recovered = self.check_recovery(request, accepted);
 
         match &recovered.outcome.verdict {
+            // A failure to recover is worse than a reply that differs, so it is the one to report.
             Verdict::Violated(_) => return recovered,
             Verdict::Holds => ran.evidence = recovered.evidence,
             // The replies differ in any case, but accepting them must not count as a pass.
@@ -62,6 +64,7 @@ impl Processes {
 
     /// Returns the final result of a case, given its `first` run.
     pub(super) fn check_recovery(&self, request: &Request, mut first: Ran) -> Ran {
+        // Most cases end here: they have already failed, or the system is plainly well again.
         if !first.outcome.verdict.holds() || first.observed.is_settled(&Controls::default()) {
             return first;
         }
@@ -168,6 +171,8 @@ impl Processes {
         let was_healthy = first.observed.health(controls) == Health::Healthy;
         let is_healthy = ran.observed.health(controls) == Health::Healthy;
         let has_recovered_late = is_healthy && !was_healthy && ran.outcome.verdict.holds();
+
+        // Only a final command that has succeeded late needs a second look.
         if !has_final || !has_recovered_late {
             return ran;
         }
@@ -233,7 +238,7 @@ impl Processes {
     }
 }
 
-/// Returns a case without calls. It is the same for all cases with one start.
+/// Returns a case without calls. It is the same for all cases with one shared start.
 pub(super) fn idle(case: &ServiceCase) -> ServiceCase {
     let mut idle = match starts::prefix(case) {
         Some(shared_start) => ServiceCase { end_at: FINISH_TIMEOUT, ..shared_start },

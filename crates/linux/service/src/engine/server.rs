@@ -1,4 +1,7 @@
-//! A fork server, which runs each case in a new process.
+//! The role of a fork server, which runs each case in a new process.
+//!
+//! The engine, its *host*, first sends an [`Opening`]. That either starts a series of cases, or
+//! asks for a single task: to prepare the test's disks, or to record its journey.
 
 use crate::execution;
 use crate::job::Server;
@@ -21,7 +24,9 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
     execution::hide_outputs(outputs());
 
     let opening = server.host.receive()?;
-    // These run in this process, and may take minutes. `fork_each` watches the host for cases.
+
+    // A task runs in this process and may take minutes, so it must end if the host goes away. For
+    // cases, `fork_each` watches the host.
     if matches!(opening, Some((Opening::Record { .. } | Opening::Prepare { .. }, _))) {
         on_hangup(|| execution::exit(1));
     }
@@ -49,7 +54,9 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
                 ..server.options
             };
             let declared = execution::declare(&name, body, options, deadline, strace.as_deref());
-            let ((names, disks), images) = (execution::export_disks(), execution::export_images());
+
+            let (names, disks) = execution::export_disks();
+            let images = execution::export_images();
             let prepared = declared.map(|declared| Prepared {
                 names,
                 images,
@@ -61,8 +68,11 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
             return server.host.send(&prepared, &disks);
         }
     }
+
     // The host waits for this. Otherwise this process could buffer a request meant for a child.
     server.host.send(&(), &[])?;
+
+    // This runs in each forked child. `None` means that the host can no longer be reached.
     let answer_one = || {
         let (job, Request { logs, shown, .. }) = server.receive()?;
         if logs {
@@ -70,6 +80,8 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
         }
         server.send_result(execution::run(body, job, shown, Some(&server))).ok()
     };
+
+    // A child that dies cannot reply, so this process reports its death and goes on.
     loop {
         let status = execution::fork_each(|| answer_one().is_some())?;
         if status.success() {

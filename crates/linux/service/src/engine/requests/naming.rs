@@ -59,7 +59,8 @@ impl Failure {
             requests.extend(copies.iter().take(MAX_COPIES).cloned());
         }
 
-        // A stall that only lets another request overtake finds the same bugs as a short hold.
+        // A stall that only lets another request overtake finds the same bugs as a short hold. Such
+        // a case has an anchor that places nothing, which is the stall, and one that places a call.
         let is_overtaken = !has_faults(&self.case)
             && !self.damage.has_unknown_outcome
             && anchors::of(&self.case).any(|anchor| anchor.places.is_none())
@@ -74,6 +75,8 @@ impl Name {
     /// Gives an anomaly this signature, and the hint to ignore it.
     fn apply(&self, anomaly: &mut Anomaly, declared: &Requests) {
         let cause = if self.needs_fault { "fault" } else { "race" };
+
+        // The signature that earlier releases gave remains as an alias, so that it still matches.
         let [place, former] = [Requests::kind_of, Requests::former_kind_of].map(|kind_of| {
             let mut kinds = Vec::from_iter(self.requests.iter().map(|own| kind_of(declared, own)));
             kinds.sort_unstable();
@@ -154,7 +157,7 @@ impl Processes {
     /// Removes the faults and the calls that a failure does not need.
     fn reduce(&self, mut failure: Failure) -> Failure {
         // A swept case is a serial run, apart from the fault or the hold in one of its calls.
-        let step = anchors::of(&failure.case).next().filter(|_| sweep::has(&failure.case));
+        let step = if sweep::has(&failure.case) { anchors::of(&failure.case).next() } else { None };
         let swept_call = step.map(|anchor| anchor.since);
 
         if swept_call.is_none() && failure.damage.follows_fault {
@@ -203,7 +206,8 @@ impl Processes {
             } else {
                 own.needs_fault
             };
-            if name == own || needs_less && swept.damage.covers(&random.damage) {
+
+            if name == own || (needs_less && swept.damage.covers(&random.damage)) {
                 return Some(StandIn { case: swept.case, name });
             }
         }
