@@ -1,4 +1,8 @@
 //! What a campaign has shown of a cluster's changes of members, `admin` commands and digests.
+//!
+//! A cluster's test may replace or remove members, run an operator's commands, and compare a
+//! *digest* that each server prints of its data. A campaign in which those have not worked has
+//! checked less than its user expects, so its verdict is unknown.
 
 use super::rules::{Campaign, Reason};
 use super::{Count, Fact};
@@ -26,11 +30,15 @@ impl Campaign<'_> {
     pub(super) fn uncompared_digests(&self) -> Option<Reason> {
         let Count { cases, seed } = *self.totals.facts.get(&UNCOMPARED)?;
         let all = cases + self.totals.cases(&COMPARED);
+        if 2 * cases <= all {
+            return None;
+        }
+
         let text = format!("in {cases} of {all} cases, `digest` worked on fewer than two servers");
-        self.unless_intended("digest", seed, text).filter(|_| 2 * cases > all)
+        self.unless_intended("digest", seed, text)
     }
 
-    /// Returns report lines that count all those.
+    /// Returns report lines that count the changes of members, the digests and the commands.
     pub(crate) fn cluster_lines(&self) -> Vec<String> {
         let all = plural(self.report.cases as usize, "case");
         let counted = [

@@ -1,4 +1,8 @@
 //! What a campaign says of `error_reply`, which can answer only plain HTTP/1.
+//!
+//! That fault forges an answer such as 503 to a request. It cannot do so inside TLS or another
+//! protocol, so a test that lists it may test nothing. A test that does not list it may be missing
+//! an opportunity. The report says which applies.
 
 use super::Fact;
 use super::rules::{Campaign, Reason};
@@ -10,7 +14,7 @@ use world::parts::ServiceKind;
 pub struct HttpLink {
     /// The group that has connected, or `None` for the clients.
     pub(crate) caller: Option<String>,
-    /// The same for the other end.
+    /// The group that has accepted the connections, or `None` for the clients.
     pub(crate) server: Option<String>,
     /// The name of a protocol in which no error can be forged, or `None` for HTTP/1.
     pub(crate) obstacle: Option<String>,
@@ -54,12 +58,16 @@ impl Campaign<'_> {
 
     /// Names the connections that the fault cannot reach, if the test lists it.
     pub(crate) fn unanswerable_links(&self) -> Vec<String> {
+        if !self.lists_error_replies() {
+            return Vec::new();
+        }
+
         let describe = |link: &HttpLink| {
             let obstacle = link.obstacle.as_ref()?;
             let ends = link.ends();
             Some(format!("connections {ends} get no error_reply, because they use {obstacle}"))
         };
-        self.http_links().filter(|_| self.lists_error_replies()).filter_map(describe).collect()
+        self.http_links().filter_map(describe).collect()
     }
 
     /// Suggests the fault, if code under test has called something over HTTP/1.

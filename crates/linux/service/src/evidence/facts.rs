@@ -1,4 +1,9 @@
 //! The facts that a case reports besides its verdict and its checks.
+//!
+//! A campaign counts the cases that have each fact. Those counts decide whether it has checked
+//! enough, and fill its report. See [`sweep`](crate::scenario::sweep) and
+//! [`scenes`](crate::scenario::scenes) for those terms. A *serial run* makes a case's requests one
+//! at a time without faults, and *masks* the values that differ between such runs anyway.
 
 use super::error_replies::HttpLink;
 use super::uncounted::UncountedOutput;
@@ -47,11 +52,11 @@ pub enum Fact {
     Effect,
     /// The case or the script has a fault of this kind.
     Drawn(ServiceKind),
-    /// Such a fault took effect.
+    /// A fault of this kind took effect.
     Hit(ServiceKind),
-    /// The report should say this.
+    /// A note for the report.
     Note(String),
-    /// A failure of this run may be due to this.
+    /// A possible cause of a failure of this run, which the failure's message mentions.
     Suspect(String),
     /// The report should give this warning.
     Warning(String),
@@ -106,11 +111,11 @@ pub enum Fact {
     LateReading,
     /// A thread of a solo test was preempted.
     Preempted,
-    /// It was preempted for long, because of the fault `pause`.
+    /// A thread was preempted for a long time, because of the fault `pause`.
     LongPreemption,
     /// A thread was preempted between two instructions.
     Stepped,
-    /// That was after single steps.
+    /// A thread was preempted between two instructions, after single steps.
     SingleStepped,
     /// Threads have passed breakpoints.
     Breakpoints {
@@ -121,7 +126,8 @@ pub enum Fact {
     Planned,
     /// The breakpoints have used up their budget.
     BreakpointsRanOut,
-    /// A program could get none, because its functions are unknown or its code cannot be changed.
+    /// A program could get no breakpoints, because its functions are unknown or its code cannot be
+    /// changed.
     OpaqueCode,
     /// The case is in the scene of this write of a journey.
     Scene(String),
@@ -147,14 +153,14 @@ pub enum Fact {
     Removed,
     /// A change of the members has kept failing after the heal, as this text says.
     Unreplaced(String),
-    /// At least two servers have printed a digest in the end, or else they have not.
+    /// The test has asked its servers for digests of their data.
     Digests {
-        /// Which of the two.
+        /// Whether at least two servers have printed one.
         are_compared: bool,
     },
     /// A cluster's command has given an output that did not count as a success.
     Uncounted(UncountedOutput),
-    /// Such a command has run so often before the first fault.
+    /// A cluster's command has run before the first fault.
     CalmRuns {
         /// Its key in the file.
         command: String,
@@ -277,7 +283,7 @@ impl Fact {
         }
     }
 
-    /// Returns its text, if it has one.
+    /// Returns the text that may quote the system under test, so that secrets in it can be masked.
     pub fn text_mut(&mut self) -> Option<&mut String> {
         use Fact::*;
         match self {

@@ -20,8 +20,8 @@ pub(crate) enum FinalCheck {
 }
 
 impl FinalCheck {
-    /// Returns whether a test has this check. One whose failures are all ignored would only make
-    /// the test's own checks count for nothing.
+    /// Returns whether a test has this check. If `ignore` lists all of its failures, it is off:
+    /// each ignored failure would discard the other checks of its case.
     pub(crate) fn is_on(self, options: &Options) -> bool {
         let signature = format!("progress / {}", self.class());
         !options.allow_unchecked.contains(&self.name())
@@ -58,7 +58,7 @@ pub(crate) struct Liveness {
 pub(crate) struct Suspicion {
     pub(crate) anomaly: Anomaly,
     pub(crate) excuse: Excuse,
-    /// A call for each shape of operation that the case has.
+    /// The id of one call for each shape of operation that the case has.
     pub(crate) shapes: Vec<u32>,
     /// The machines that have answered any call.
     pub(crate) servers: Vec<NodeId>,
@@ -67,7 +67,7 @@ pub(crate) struct Suspicion {
 /// What would excuse a suspicion. Calls are given by their ids.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Excuse {
-    /// Nothing would: no request is open on the connection that a server has kept.
+    /// No excuse is possible: no request is open on the connection that a server has kept.
     Nothing,
     /// A server has answered no operation, so all must be ones that may wait.
     AllWait,

@@ -3,6 +3,9 @@
 //! A case in which nothing fails may still have checked nothing. So every run returns its
 //! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
 //! whether the campaign holds, and `recovery` whether a system has recovered.
+//!
+//! A *check* is a way in which a wrong result would have failed a case. A *shard* is the part of a
+//! campaign that one process runs, and whose evidence is merged later.
 
 mod clusters;
 pub(crate) mod error_replies;
@@ -42,7 +45,7 @@ pub(crate) struct Evidence {
     pub(crate) faults: Vec<(Hit, Checks)>,
     /// When the last generated fault ended, in nanoseconds.
     pub(crate) faults_end: u64,
-    /// When the last fault was injected.
+    /// When the last fault was injected, in nanoseconds.
     pub(crate) last_fault: u64,
 }
 
@@ -78,11 +81,16 @@ impl Evidence {
             Fact::Unchecked(why) if self.checks.is_empty() => Some(why),
             _ => None,
         })?;
+
         let is_unclear = |fact: &Fact| matches!(fact, Fact::UnclearFailure(_));
         let Self { checks, operations, .. } = control();
-        let succeeds = !operations.is_empty() && operations.values().all(|counts| counts.1 > 0);
-        (checks.is_empty() && !succeeds || self.facts.iter().any(is_unclear))
-            .then(|| format!("the case checked nothing: {why}"))
+        let control_works =
+            !operations.is_empty() && operations.values().all(|&(_, successes)| successes > 0);
+        let control_shows_nothing = checks.is_empty() && !control_works;
+
+        // An unclear failure may be a system that has not recovered, whatever the control shows.
+        let is_vacuous = control_shows_nothing || self.facts.iter().any(is_unclear);
+        is_vacuous.then(|| format!("the case checked nothing: {why}"))
     }
 }
 
@@ -138,35 +146,44 @@ pub(crate) struct Totals {
     pub(crate) operations: BTreeMap<String, (u64, u64, Seed)>,
     /// The cases by what they checked: after each kind of fault, and under `None` at any time.
     pub(crate) checks: BTreeMap<Option<Hit>, BTreeMap<Checks, Count>>,
-    /// The latest start and the latest end of any case's faults.
+    /// The latest start of any case's faults, in nanoseconds.
     pub(crate) last_fault: u64,
+    /// The latest end of any case's faults, in nanoseconds.
     pub(crate) faults_end: u64,
 }
 
 impl Totals {
+    /// Adds the evidence of one case.
     fn add(&mut self, seed: Seed, evidence: Evidence) {
-        let none = Count { cases: 0, seed };
+        let no_cases = Count { cases: 0, seed };
+
+        // Similar facts count as one, once for each case, under the first example of any case.
         let mut facts = BTreeSet::new();
         for fact in evidence.facts {
             let known = self.facts.keys().find(|known| known.is_like(&fact));
             let fact = known.cloned().unwrap_or(fact);
             if facts.insert(fact.clone()) {
-                self.facts.entry(fact).or_insert(none).cases += 1;
+                self.facts.entry(fact).or_insert(no_cases).cases += 1;
             }
         }
+
+        // A case without a verdict has checked nothing that the campaign could rely on.
         if facts.contains(&Fact::Undecided) {
             return;
         }
+
         self.faults_end = self.faults_end.max(evidence.faults_end);
         self.last_fault = self.last_fault.max(evidence.last_fault);
         for (kind, (attempts, successes)) in evidence.operations {
-            let total = self.operations.entry(kind).or_insert((0, 0, seed));
-            total.0 += u64::from(attempts);
-            total.1 += u64::from(successes);
+            let (all_attempts, all_successes, _) =
+                self.operations.entry(kind).or_insert((0, 0, seed));
+            *all_attempts += u64::from(attempts);
+            *all_successes += u64::from(successes);
         }
+
         let faults = evidence.faults.into_iter().map(|(hit, checks)| (Some(hit), checks));
         for (hit, checks) in faults.chain([(None, evidence.checks)]) {
-            self.checks.entry(hit).or_default().entry(checks).or_insert(none).cases += 1;
+            self.checks.entry(hit).or_default().entry(checks).or_insert(no_cases).cases += 1;
         }
     }
 
@@ -186,11 +203,13 @@ impl Totals {
     }
 
     /// Returns the cases that checked nothing after a fault, if there are any, and the number of
-    /// all cases with that fault.
+    /// all cases with that fault. Without a fault, this is about all checks of all cases.
     pub(crate) fn unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
-        // A command that judges its results by assertions exits with 0 if it has no result.
+        // A command that judges its results by assertions also exits with 0 if it has no result, so
+        // its exit is no check.
         let asserts = |role| self.checked_by(|check| *check == Check::Assertion(Some(role))) > 0;
         let counts = |check: &Check| !matches!(*check, Check::Exit(role) if asserts(role));
+
         let all = self.checks.get(hit)?;
         let unchecked = all.iter().filter(|(checks, _)| !checks.iter().any(counts));
         let sum = |a: Count, b: Count| Count { cases: a.cases + b.cases, ..a };
@@ -222,16 +241,20 @@ impl Drop for AnnouncedRerun<'_> {
     }
 }
 
+/// The state of a [`Ledger`]. Cases end in any order, but are added in the order of their indices.
 #[derive(Debug, Default)]
 struct Merging {
     totals: Totals,
-    /// The index of the next case to add, unless the campaign has ended.
+    /// The index of the next case to add.
     next: u64,
+    /// Whether the campaign's last case has been added. A shard sets this to add none.
     has_ended: bool,
+    /// The cases that have ended, and have not been added.
     waiting: Entries,
 }
 
-/// For each index of a case: its seed, its evidence, and whether the campaign ends with it.
+/// For each index of a case: its seed, its evidence, and whether the campaign ends with it. The
+/// results of shards store these tuples as they are.
 pub(crate) type Entries = BTreeMap<u64, (Seed, Evidence, bool)>;
 
 impl Ledger {
@@ -244,6 +267,7 @@ impl Ledger {
         AnnouncedRerun(&self.reruns)
     }
 
+    /// Records why the engine has stopped using snapshots. Only the first reason is kept.
     pub(crate) fn warn(&self, warning: String) {
         self.warning.get_or_init(|| warning);
     }
@@ -266,8 +290,11 @@ impl Ledger {
         *self.lock() = Merging::default();
     }
 
+    /// Records a case, and adds it to the totals once all earlier cases are there.
     pub(crate) fn add(&self, case: Counted<'_>, mut evidence: Evidence) {
-        if let Some(failure) = case.verdict.anomaly().filter(|_| case.is_ignored) {
+        if case.is_ignored
+            && let Some(failure) = case.verdict.anomaly()
+        {
             // A case reports one failure, which may hide another. But a reply is reported only if
             // the state and the recovery are right.
             let hides_checks = Rank::of(failure) != Rank::Reply;
@@ -302,6 +329,7 @@ impl Ledger {
         *self.lock() = Merging { has_ended: true, ..Merging::default() };
     }
 
+    /// Removes and returns the evidence of a shard.
     pub(crate) fn take(&self) -> Entries {
         std::mem::take(&mut self.lock().waiting)
     }
@@ -318,12 +346,16 @@ impl Ledger {
         self.lock().totals = totals;
     }
 
+    /// Returns the totals of the cases that have ended so far.
     pub(crate) fn totals(&self) -> Totals {
         let merging = self.lock();
         let mut totals = merging.totals.clone();
+        if merging.has_ended {
+            return totals;
+        }
 
         // A stopped campaign has skipped some cases, but those after the gap count too.
-        for (seed, evidence, is_last) in merging.waiting.values().filter(|_| !merging.has_ended) {
+        for (seed, evidence, is_last) in merging.waiting.values() {
             totals.add(*seed, evidence.clone());
             if *is_last {
                 break;

@@ -2,6 +2,10 @@
 //!
 //! These rules judge only whole campaigns. A replay, a shrunk case and a saved case keep their own
 //! verdicts.
+//!
+//! Each rule looks for one way in which a pass would be empty, such as faults that never hit a
+//! call, or results that no checker saw. Its [`Reason`] makes the verdict unknown, and has the
+//! remedy. A test accepts most of them by a name in `allow_unchecked`.
 
 use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
@@ -14,8 +18,9 @@ use std::cmp::Reverse;
 use world::parts::{STOPPING, ServiceKind, fault_word, fault_words};
 use world::{FaultKind, Faults, Seed};
 
-/// The fewest cases with a fault, and attempts at an operation, that allow a conclusion.
+/// The fewest cases with a fault that allow a conclusion about it.
 const MIN_CASES: u64 = 10;
+/// The fewest attempts at an operation that allow the conclusion that it never succeeds.
 const MIN_ATTEMPTS: u64 = 20;
 /// One of this many cases must have a kind of fault that the test is about.
 const RARE_KIND_CASES: u64 = 40;
@@ -156,27 +161,33 @@ impl Campaign<'_> {
 
     /// Names the groups of a system that no case has stopped, although a listed kind could have.
     pub(crate) fn undelivered(&self) -> Option<String> {
+        let has_several_verdicts = self.report.cases > self.report.unknown + 1;
+        if !self.options.client_kind.is_program() || !has_several_verdicts {
+            return None;
+        }
+
         let stopped: Vec<_> =
             self.totals.checks.keys().flatten().flat_map(|fault| &fault.group).collect();
-        let kinds = STOPPING.without(Faults::NONE.with(ServiceKind::Upgrade));
-        let groups = self
-            .reach
-            .iter()
-            .filter(|entry| !entry.1.only(kinds).is_empty() && !stopped.contains(&&entry.0));
-        let names: Vec<_> = groups.map(|(name, _)| name.as_str()).collect();
-        (self.options.client_kind.is_program()
-            && self.report.cases > self.report.unknown + 1
-            && !names.is_empty())
-        .then(|| format!("no case has stopped {}: run more `seeds`", names.join(", ")))
+        let stopping = STOPPING.without(Faults::NONE.with(ServiceKind::Upgrade));
+        let mut names = Vec::new();
+        for (group, kinds) in &self.reach {
+            if !kinds.only(stopping).is_empty() && !stopped.contains(&group) {
+                names.push(group.as_str());
+            }
+        }
+        (!names.is_empty())
+            .then(|| format!("no case has stopped {}: run more `seeds`", names.join(", ")))
     }
 
     /// Returns a reason if most cases end with a failure that may or may not be a refusal.
     fn unclear_failures(&self) -> Option<Reason> {
         self.totals.facts.iter().find_map(|(fact, count)| {
             let Fact::UnclearFailure(function) = fact else { return None };
+            if !self.is_most(count.cases, self.report.cases) {
+                return None;
+            }
             let text = self.describe_unclear(function, count.cases);
             self.unless_intended(function, count.seed, text)
-                .filter(|_| self.is_most(count.cases, self.report.cases))
         })
     }
 
@@ -195,17 +206,22 @@ impl Campaign<'_> {
         (unchecked.cases == all).then_some(Reason { text, seed: Some(unchecked.seed) })
     }
 
-    /// Returns a reason if only the assertions of `final` have checked anything, beside a checker.
+    /// Returns a reason if the test has a checker of histories, and only other checks saw results.
     fn idle_checker(&self) -> Option<Reason> {
-        let (fact, count) =
-            self.totals.facts.iter().find(|entry| matches!(entry.0, Fact::Unchecked(_)))?;
         let has_history =
             matches!(self.options.client_kind, ClientKind::Programs { has_history: true, .. });
         let is_idle = has_history && self.totals.checked_by(|check| *check == Check::History) == 0;
-        let Fact::Unchecked(why) = fact else { return None };
+        // If nothing else has checked anything either, that is the reason to report.
+        if !is_idle || self.nothing_checked().is_some() {
+            return None;
+        }
+
+        let (why, count) = self.totals.facts.iter().find_map(|(fact, count)| match fact {
+            Fact::Unchecked(why) => Some((why, count)),
+            _ => None,
+        })?;
         let text = format!("the checker judged no result in any case: {why}");
         self.unless_intended("history", count.seed, text)
-            .filter(|_| is_idle && self.nothing_checked().is_none())
     }
 
     /// Returns the most common reason why a case checked nothing.
@@ -257,6 +273,8 @@ impl Campaign<'_> {
         unmatched
     }
 
+    /// Returns a reason for each operation that has never succeeded. A checker accepts any number
+    /// of failures, so a client with a wrong URL would otherwise pass.
     fn failed_operations(&self) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for (kind, &(attempts, successes, seed)) in &self.totals.operations {
@@ -313,6 +331,7 @@ impl Campaign<'_> {
             );
             reasons.extend(self.unless_intended(kind.name(), unchecked.seed, text));
         }
+
         // The cases with a fault that may go unchecked can be the majority.
         if !self.totals.checks.keys().flatten().any(|hit| is_allowed(hit.kind))
             && let Some((unchecked, all)) = self.mostly_unchecked(&None)
@@ -335,8 +354,9 @@ impl Campaign<'_> {
     fn is_most(&self, cases: u64, all: u64) -> bool {
         let is_scripted =
             self.options.client_kind.is_system() && self.totals.has(&Fact::ScriptedFault);
-        is_scripted && cases == self.report.cases
-            || all >= MIN_CASES && 2 * cases > all + all.isqrt()
+        // For `all` tosses of a fair coin, the standard deviation is half the root of `all`.
+        let is_clear_majority = all >= MIN_CASES && 2 * cases > all + all.isqrt();
+        (is_scripted && cases == self.report.cases) || is_clear_majority
     }
 
     /// Returns a reason if disk faults could not hit any of the service's files.
@@ -352,7 +372,7 @@ impl Campaign<'_> {
         })
     }
 
-    /// Returns the reasons why some faults had no effect.
+    /// Returns the reasons why some faults had no effect, or none that a check could have seen.
     fn missed_faults(&self) -> Vec<String> {
         let Self { report, totals, options, .. } = self;
         let tally = |kind: FaultKind| report.faults.get(kind.name()).copied().unwrap_or_default();
@@ -361,6 +381,7 @@ impl Campaign<'_> {
             true => "make the clients run longer",
             false => "call `serve` before `clients`, set a longer `fault_period`",
         };
+
         for (kind, enough) in MUST_HIT {
             if tally(kind).drawn >= enough && tally(kind).effective == 0 {
                 let word = fault_word(kind.name());
@@ -371,7 +392,9 @@ impl Campaign<'_> {
                 ));
             }
         }
-        // Tests from before `faults = "none"` name `delay` alone to ask for a calm run.
+
+        // Faults on the network alone have no effect without traffic. `delay` does not count,
+        // because tests from before `faults = "none"` list it alone to ask for a calm run.
         let mut effective = FaultKind::ALL.to_vec();
         effective.retain(|kind| !matches!(kind, FaultKind::ClientCrash | FaultKind::Delay));
         effective.retain(|kind| tally(*kind).effective > 0);
@@ -380,6 +403,7 @@ impl Campaign<'_> {
         if !effective.is_empty() && needs_traffic && !has_others && !totals.has(&Fact::Traffic) {
             reasons.push(format!("no fault took effect, because {NO_TRAFFIC}"));
         }
+
         if totals.cases(&Fact::Unanswered) >= report.cases {
             reasons.push(
                 "in every case, a machine never answered `call_each`, so lost data would go \
@@ -387,6 +411,7 @@ impl Campaign<'_> {
                     .to_owned(),
             );
         }
+
         if options.io_errors && report.cases >= IO_ERROR_CASES && !totals.has(&Fact::IoError) {
             reasons.push(format!(
                 "no I/O error hit a call in {} cases: keep the service's data on its machine's \
@@ -406,13 +431,18 @@ impl Campaign<'_> {
         let wanted: Vec<_> =
             ServiceKind::ALL.iter().filter(is_wanted).map(|kind| kind.name()).collect();
         let has_effect = totals.has(&Fact::Effect) || ServiceKind::ALL.iter().any(has_hit);
-        let (upgrade, available) = (ServiceKind::Upgrade, options.available_during);
+        let upgrade = ServiceKind::Upgrade;
+        let available = options.available_during;
         let is_long = report.cases >= RARE_KIND_CASES;
-        // Without any faults, the test is only being tried out.
+
+        // `available_during` needs a long campaign to meet one of its kinds. If the test lists none
+        // of them, more cases cannot help. But without any faults, the test is only being tried
+        // out.
         let is_overdue = match kinds.only(options.available_kinds()).is_empty() {
             true => !kinds.is_empty() || totals.has(&Fact::ScriptedFault),
             false => is_long,
         };
+
         if report.cases >= MIN_CASES && !wanted.is_empty() && !has_effect {
             let wanted = wanted.join(", ");
             Some(format!(
