@@ -26,6 +26,14 @@ use world::parts::{DiskModel, IoError, Stepping, Syscall};
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"machines");
 
+/// How often a `buggify` site fires, per mille. A case draws one rate for each site, so half of the
+/// sites are off.
+const FIRING_RATES: [u16; 8] = [0, 0, 0, 0, 20, 250, 250, 750];
+/// The mean numbers of system calls between random preemptions, of which a case draws one.
+const PREEMPTION_GAPS: [u32; 5] = [4, 8, 16, 50, 200];
+/// The most I/O errors that a case places on one machine.
+const MAX_IO_ERRORS: u64 = 3;
+
 /// The name of a group of machines.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -66,7 +74,7 @@ pub(crate) struct Choices {
     /// If set, a few random preemptions last up to 256 ms. They are rarer the larger this is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_rarity: Option<u32>,
-    /// If set instead, each thread has a shorter one after this many calls.
+    /// If set instead of that, each thread has a shorter preemption after this many system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_period: Option<u32>,
     /// If set, its threads can be preempted at atomics and locks.
@@ -82,6 +90,7 @@ pub(crate) struct Choices {
     /// If set, `buggify` sites fire at random, with this seed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) buggify_seed: Option<u32>,
+    /// The `buggify` calls that fire in any case.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) buggify: Vec<Firing>,
     /// The disk's model. `None` in older cases, which run on a disk that numbers writes as they do.
@@ -104,8 +113,10 @@ pub(crate) struct Choices {
     /// If set, power losses discard only these writes, and those that depend on them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lost: Option<Vec<LostWrite>>,
+    /// The system calls that fail.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) io_errors: Vec<PlacedError>,
+    /// This and the following fields store [`Settings`] of the whole case, which documents them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     exact_calls: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -168,7 +179,8 @@ impl Config {
     pub(crate) fn remove_faults(&mut self) {
         let Choices { disk, posix, exact_calls, unpaced, start, .. } = self.choices;
         self.choices = Choices { disk, posix, exact_calls, unpaced, start, ..Choices::default() };
-        (self.faults, self.anchors) = Default::default();
+        self.faults = Vec::new();
+        self.anchors = Vec::new();
     }
 }
 
@@ -184,7 +196,9 @@ pub(crate) struct Firing {
 
 impl Choices {
     pub(crate) fn stop_preempting(&mut self) {
-        (self.preempt_one_in, self.slow, self.preempt) = (None, false, Vec::new());
+        self.preempt_one_in = None;
+        self.slow = false;
+        self.preempt = Vec::new();
         self.long_preemption_rarity = None;
         self.long_preemption_period = None;
         self.stepping = None;
@@ -209,7 +223,8 @@ impl Choices {
         self.buggify.iter().any(listed)
             || self.buggify_seed.is_some_and(|own| {
                 let key = site.bytes().fold(seed ^ KEY, |key, byte| mix(key, byte.into()));
-                let per_mille = [0, 0, 0, 0, 20, 250, 250, 750][Rng::new(key).below(8) as usize];
+                let per_mille =
+                    FIRING_RATES[Rng::new(key).below(FIRING_RATES.len() as u64) as usize];
                 Rng::at(key, [own.into(), nth.into()]).per_mille(per_mille)
             })
     }
@@ -218,8 +233,9 @@ impl Choices {
 /// Turns on preemption in half of the cases, and `buggify` in three quarters.
 pub(super) fn draw_choices(nodes: &mut [Config], seed: u64) {
     let mut rng = Rng::new(mix(seed, KEY));
-    let (preempts, buggifies) = (rng.below(2) == 0, rng.below(4) > 0);
-    let one_in = [4, 8, 16, 50, 200][rng.below(5) as usize];
+    let preempts = rng.below(2) == 0;
+    let buggifies = rng.below(4) > 0;
+    let one_in = PREEMPTION_GAPS[rng.below(PREEMPTION_GAPS.len() as u64) as usize];
     for Config { choices, .. } in nodes {
         choices.preempt_one_in = preempts.then_some(one_in);
         choices.buggify_seed = buggifies.then(|| rng.below(1 << 16) as u32);
@@ -239,11 +255,16 @@ pub(super) fn draw_disks(case: &mut ServiceCase, service: &Service) {
     for Config { name, choices, .. } in &mut case.nodes {
         let has_errors =
             options.io_errors && service.group(name).is_some_and(|group| group.has_io_errors);
-        (choices.disk, choices.evict) = (Some(options.disk_model()), evict);
+        choices.disk = Some(options.disk_model());
+        choices.evict = evict;
         choices.loss_seed = (rng.below(4) > 0).then(|| rng.below(1 << 16) as u32);
-        for _ in 0..if has_errors { rng.below(4) } else { 0 } {
+
+        let error_count = if has_errors { rng.below(MAX_IO_ERRORS + 1) } else { 0 };
+        for _ in 0..error_count {
             let syscall = SYSCALLS[rng.below(SYSCALLS.len() as u64) as usize];
             let error = syscall.errors()[rng.below(syscall.errors().len() as u64) as usize];
+
+            // One index past the calls stands for the machine's first boot.
             let since_call = calls.get(rng.below(calls.len() as u64 + 1) as usize).copied();
             let reach = [1, 2, 8][rng.below(3) as usize];
             let nth = 1 + rng.below(reach) as u32;

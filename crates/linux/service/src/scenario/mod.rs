@@ -1,4 +1,8 @@
 //! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
+//!
+//! A [`Service`] is what a test's body has declared. `explorer` generates a generic case for it,
+//! and the submodules then add what only services have, such as preemptions and faults on
+//! connections.
 
 pub(crate) mod anchors;
 pub(crate) mod config;
@@ -121,7 +125,7 @@ pub struct Service {
     pub(crate) workload: Workload,
     /// How long the body runs before it starts its clients, without faults.
     pub(crate) setup: Duration,
-    /// Whether it is [its own client](solo).
+    /// Whether it is [its own client](solo_cases).
     pub(crate) is_solo: bool,
     /// When its last scripted call ends without faults, or a solo test does. `None` for any other.
     pub(crate) script_length: Option<Duration>,
@@ -261,6 +265,8 @@ impl Scenario for Service {
     fn admits(&self, fault: &Kind, nodes: usize, role: &dyn Fn(NodeId) -> String) -> bool {
         let allows = |node: NodeId| {
             let name = (node.index() < nodes).then(|| role(node))?;
+
+            // A machine is named after its group, with or without a number: `db` or `db-2`.
             let group = name.rsplit_once('-').map_or(&*name, |(group, _)| group);
             let group = self.group(&Name(name.clone())).or(self.group(&Name(group.to_owned())));
             Some(group?.allows(fault.kind()))
@@ -268,34 +274,47 @@ impl Scenario for Service {
         spared::admits(fault, allows)
     }
 
+    /// Adapts a generated case to the service. Each step builds on the earlier ones.
     fn vary_case(&self, case: &mut ServiceCase) {
         self.set_rules(&mut case.nodes);
         Settings::update(&mut case.nodes, |settings| {
             settings.eager = starts::is_eager(case.seed, self)
         });
+
+        // The kinds of faults decide whether the case can share a start, which affects its times.
         let kinds = faults::choose(case, self);
         spared::retarget(case, self);
         if self.shares_starts() && !kinds.contains(&ServiceKind::EarlyCrash) {
             starts::draw(case, self);
         }
+
+        // Settle the times of the calls, and the places of the generic faults.
         if self.options.client_kind.is_program() {
             programs::vary(case, self);
         } else {
             timing::vary(case, self);
-            if let Some(length) = self.script_length.filter(|_| self.workload.clients == 0) {
+            if self.workload.clients == 0
+                && let Some(length) = self.script_length
+            {
                 timing::fit_to_script(case, length);
             }
             places::draw(case, self.runs_programs);
         }
+
+        // I/O errors and service faults count from those calls.
         config::draw_choices(&mut case.nodes, case.seed.0);
         config::draw_disks(case, self);
         faults::draw(case, &kinds, self);
+
+        // These may override the choices above.
         if self.is_solo {
             solo_cases::vary(case, self);
         }
         variations::draw(case, self);
         races::draw(case, self);
-        self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
+        if let Some(sweep) = &self.sweep {
+            sweep.adapt(self, case);
+        }
         vary::draw(case, self);
     }
 
@@ -356,6 +375,7 @@ impl Scenario for Service {
         self.options.client_kind.is_program() && !self.reads_plan
     }
 
+    /// Returns whether the scheduler can take over a case, and has a fault in it to aim.
     fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
         let is_program = self.options.client_kind.is_program();
         let has_aim = !brief.kinds.only(AIMED_KINDS).is_empty()
@@ -371,13 +391,14 @@ impl Scenario for Service {
             && !is_unpaced
             // The scheduler would replace the hang-ups by its own faults.
             && !Variation::EarlyHangUp.is_in(&case.nodes)
-            && (aims_own || has_aim && !faults::are_alone(case))
+            && (aims_own || (has_aim && !faults::are_alone(case)))
     }
 
     fn text_for_engine(&self, case: &ServiceCase) -> Option<String> {
         // The engine of `[requests]` writes variants of a system's case, and compares their texts.
-        let json = (!self.options.client_kind.is_system()).then(|| text::to_json(case));
-        json.flatten().or_else(|| toml::to_string(case).ok())
+        let is_system = self.options.client_kind.is_system();
+        let json = if is_system { None } else { text::to_json(case) };
+        json.or_else(|| toml::to_string(case).ok())
     }
 
     fn has_sequence(&self) -> bool {
@@ -403,11 +424,14 @@ impl Scenario for Service {
     fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
         let mut steps = self.other_steps(case);
         steps.truncate(anchors::MAX_WITHOUT_PREEMPTIONS);
-        let steps = Some(steps).filter(|steps| !steps.is_empty());
-        steps.unwrap_or_else(|| anchors::neighbors(case, &anchors::Timeline::new(case, run), self))
+        if !steps.is_empty() {
+            return steps;
+        }
+        anchors::neighbors(case, &anchors::Timeline::new(case, run), self)
     }
 
-    /// Checks that each operation has the test's type, and that each group's size is in range.
+    /// Checks that the case fits the test's groups and operations, and that nothing in it has to
+    /// happen during a start that it shares.
     fn valid(&self, case: &ServiceCase) -> bool {
         let fits = |group: &Group| {
             let there = case.nodes.iter().filter(|node| node.name.0 == group.name).count();

@@ -3,6 +3,9 @@
 //! In a *paced* case, a client's nth operation waits for the time of its nth call. That spreads the
 //! operations over long faults. In an unpaced case the clients start together and never wait, which
 //! gives the tightest races.
+//!
+//! Tribunal sees each operation of a client that writes a *history*. Of any other client it sees
+//! only the start. A *late* fault comes after the time that the clients take without faults.
 
 use super::config::{Config, Settings};
 use super::timing::{length, moment, start};
@@ -25,15 +28,23 @@ pub const OPERATION: &str = "another operation";
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
 const MAX_OUTAGE: Duration = Duration::from_secs(150);
 
-/// A watch that no restart calls for may cost this fraction of a long outage.
+/// If no machine has restarted, the recovery phase watches the system for at most the time that it
+/// can idle at an acceptable cost, divided by this.
 const WATCH_DIVISOR: u32 = 20;
 
 /// One in this many cases has a slow machine.
 const SLOW_ONE_IN: u64 = 6;
+/// One in this many cases is unpaced although its clients could be paced.
+const UNPACED_ONE_IN: u64 = 3;
+/// One in this many cases has a long outage, unless the test limits its fault period.
+const LONG_OUTAGE_ONE_IN: u64 = 3;
+/// The first messages of a call are assumed to take this many one-way latencies.
+const OPENING_LATENCIES: u32 = 12;
 
 /// Chooses the calls of a case, its times, and the places of its faults.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
-    let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), &service.options);
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    let options = &service.options;
     let ClientKind::Programs { operations, has_history, may_pace, has_final, .. } =
         options.client_kind
     else {
@@ -45,62 +56,89 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
         roles::draw(case, group, options);
     }
 
-    let mut late = Vec::new();
+    let can_pace = may_pace && has_history && !service.faults.is_empty();
     // Unpaced clients would not wait for the scheduler's calls.
     let must_pace = options.servers.is_some() && explorer::is_scheduled(case.seed);
-    if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 && !must_pace {
-        let variant = rng.below(3);
-        if variant == 0 || variant == 1 && has_final {
-            late.extend(
-                case.faults.iter().filter(|fault| is_timed(fault)).map(|fault| fault.kind.clone()),
-            );
-        }
-        // Without a final command, only the results of the clients can follow a fault.
-        case.faults.retain(|fault| !(variant == 1 && has_final && is_timed(fault)));
+    let mut late = Vec::new();
+    if !can_pace || (rng.below(UNPACED_ONE_IN) == 0 && !must_pace) {
+        late = choose_late_faults(case, has_final, rng);
         unpace(case, service.setup, service.calm_length, rng);
     }
     if let Some(requests) = options.requests {
         choose_requests(case, requests, service.calm_length, rng);
     }
-    let lasting = case.faults.clone();
-    places::draw(case, true);
+
+    // A long outage repeats a fault as it was drawn, before it is moved to a system call.
+    let drawn = case.faults.clone();
+    let runs_programs = true;
+    places::draw(case, runs_programs);
     add_late_faults(case, late, service, rng);
     set_recovery(&mut case.nodes, service);
-    if options.fault_period.is_none() && rng.below(3) == 0 {
-        add_long_outage(case, &lasting, service.idle_limit, rng);
+    if options.fault_period.is_none() && rng.below(LONG_OUTAGE_ONE_IN) == 0 {
+        add_long_outage(case, &drawn, service.idle_limit, rng);
     }
     if rng.below(SLOW_ONE_IN) == 0 {
         slow_down_one(case, service, rng);
     }
-    // Without a history, only a client's start is seen.
+
+    // Without a history, a client's whole run looks like one call.
     let operations = if has_history { operations.max(1).into() } else { 1 };
     time_client_faults(case, service.calm_length / operations, has_history, rng);
-    // Without a history only the clients' first calls are seen, so the count starts there.
-    for fault in case.faults.iter_mut().filter(|_| !has_history) {
+    if !has_history {
+        count_from_first_call(case);
+    }
+}
+
+/// Returns the faults that an unpaced case has late. With equal odds, its timed faults are repeated
+/// late, moved there, or left as they are.
+fn choose_late_faults(case: &mut ServiceCase, has_final: bool, rng: &mut Rng) -> Vec<Kind> {
+    let timed = case.faults.iter().filter(|fault| is_timed(fault));
+    let kinds = timed.map(|fault| fault.kind.clone()).collect();
+    match rng.below(3) {
+        0 => kinds,
+        // Without a final command, no result would follow any fault if all of them were late.
+        1 if has_final => {
+            case.faults.retain(|fault| !is_timed(fault));
+            kinds
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Makes the faults at system calls count from call 0, for clients whose later calls are not seen.
+/// The id of a fault's own call is added to its count, so that it still comes later.
+fn count_from_first_call(case: &mut ServiceCase) {
+    for fault in &mut case.faults {
         if let Place::Effect { origin: Some(Origin::Call(id)), nth, .. } = &mut fault.place {
-            *nth += std::mem::take(id);
+            *nth += *id;
+            *id = 0;
         }
     }
 }
 
 /// Sets the times of the recovery phase.
 pub(super) fn set_recovery(nodes: &mut [Config], service: &Service) {
-    let times = [LIMIT, WELL.min(service.idle_limit / WATCH_DIVISOR)]
-        .map(|time| Some(time.as_secs() as u32));
-    Settings::update(nodes, |settings| [settings.extra_wait_s, settings.watch_s] = times);
+    let watch = WELL.min(service.idle_limit / WATCH_DIVISOR);
+    Settings::update(nodes, |settings| {
+        settings.extra_wait_s = Some(LIMIT.as_secs() as u32);
+        settings.watch_s = Some(watch.as_secs() as u32);
+    });
 }
 
 /// Gives each call a request. In half of the cases, they start up to `spread` apart.
 fn choose_requests(case: &mut ServiceCase, requests: &Requests, spread: Duration, rng: &mut Rng) {
     Settings::update(&mut case.nodes, |settings| settings.unpaced = false);
-    let (spread, mut delay) = (spread * rng.below(2) as u32, Duration::ZERO);
+    let spread = if rng.below(2) == 0 { Duration::ZERO } else { spread };
+    let mut delay = Duration::ZERO;
     for call in &mut case.calls {
         let request = &requests.list[rng.below(requests.list.len() as u64) as usize];
-        (call.op, call.at) = (Data::Text(request.name.clone()), call.at + delay);
+        call.op = Data::Text(request.name.clone());
+        call.at += delay;
         delay += moment(rng, spread / requests.list.len() as u32);
     }
 }
 
+/// Returns whether a fault is placed at a time, and does not apply from the very start.
 fn is_timed(fault: &Fault) -> bool {
     start(fault).is_some_and(|at| !at.is_zero())
 }
@@ -108,7 +146,8 @@ fn is_timed(fault: &Fault) -> bool {
 /// Spreads faults over the whole fault period, to reach the work that follows the clients'.
 fn add_late_faults(case: &mut ServiceCase, kinds: Vec<Kind>, service: &Service, rng: &mut Rng) {
     let period = service.options.fault_period.unwrap_or(timing::FAULT_PERIOD);
-    let (from, old_heal) = (service.setup + service.calm_length, case.heal_at);
+    let from = service.setup + service.calm_length;
+    let old_heal = case.heal_at;
     for mut kind in kinds {
         // Work that the clients have caused is most likely to come soon after them.
         let reach = period / crate::kinds::pick(rng, &[1, 1, 1, 1, 10, 100]);
@@ -126,7 +165,9 @@ fn slow_down_one(case: &mut ServiceCase, service: &Service, rng: &mut Rng) {
     let mut nodes: Vec<_> = case.nodes.iter_mut().collect();
     nodes.retain(|node| service.can_hit(&node.name, FaultKind::Pause));
     let index = rng.below(nodes.len().max(1) as u64) as usize;
-    nodes.get_mut(index).into_iter().for_each(|node| node.choices.slow = true);
+    if let Some(node) = nodes.get_mut(index) {
+        node.choices.slow = true;
+    }
 }
 
 /// Repeats one of these faults late in the run, for longer than most timers and leases last.
@@ -142,10 +183,15 @@ fn add_long_outage(case: &mut ServiceCase, faults: &[Fault], limit: Duration, rn
         return;
     }
     let mut kind = kinds.swap_remove(rng.below(kinds.len() as u64) as usize);
-    // The wait after the heal is as long again.
+
+    // The machines idle before the outage, during it, and as long again after the heal. All three
+    // must fit within the limit.
     let longest = MAX_OUTAGE.min(limit / 3);
-    let (lead, lasts) = (moment(rng, longest / 4), longest - moment(rng, longest / 2));
-    length(&mut kind).into_iter().for_each(|length| *length = lasts);
+    let lead = moment(rng, longest / 4);
+    let lasts = longest - moment(rng, longest / 2);
+    if let Some(length) = length(&mut kind) {
+        *length = lasts;
+    }
     let id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
     case.faults.push(Fault { id, place: Place::At(case.heal_at + lead), kind });
     timing::delay_heal(case, lead + lasts);
@@ -165,7 +211,8 @@ fn time_client_faults(case: &mut ServiceCase, usual: Duration, aims: bool, rng: 
                 *after = moment(rng, span);
             }
             Kind::ClientCrash { after } => {
-                let span = if aims && rng.below(2) == 0 { 12 * latency } else { usual };
+                let span =
+                    if aims && rng.below(2) == 0 { OPENING_LATENCIES * latency } else { usual };
                 *after = moment(rng, span);
             }
             _ => {}
@@ -175,8 +222,11 @@ fn time_client_faults(case: &mut ServiceCase, usual: Duration, aims: bool, rng: 
 
 /// Gives every client `operations` calls. In half of the cases, their nth calls are simultaneous.
 fn deal_calls(case: &mut ServiceCase, operations: u16, rng: &mut Rng) {
-    let (drawn, clients) = (std::mem::take(&mut case.calls), usize::from(case.clients.count));
-    let (count, is_lockstep) = (clients * usize::from(operations), rng.below(2) == 0);
+    let drawn = std::mem::take(&mut case.calls);
+    let clients = usize::from(case.clients.count);
+    let count = clients * usize::from(operations);
+    let is_lockstep = rng.below(2) == 0;
+
     for id in 0..count {
         let client = id % clients;
         let position = if is_lockstep { id - client } else { id };
@@ -190,17 +240,24 @@ fn unpace(case: &mut ServiceCase, from: Duration, took: Duration, rng: &mut Rng)
     Settings::update(&mut case.nodes, |settings| settings.unpaced = true);
     // That time was measured on the default network.
     let Network { fastest, slowest, .. } = Network::default();
-    (case.network.fastest, case.network.slowest) = (fastest, slowest);
-    let (clients, count) = (u32::from(case.clients.count), case.calls.len() as u32);
+    case.network.fastest = fastest;
+    case.network.slowest = slowest;
+
+    let clients = u32::from(case.clients.count);
+    let count = case.calls.len() as u32;
     for call in &mut case.calls {
         call.at = from + took * (call.id - call.id % clients) / count;
     }
     for fault in case.faults.iter_mut().filter(|fault| is_timed(fault)) {
         fault.place = Place::At(from + moment(rng, took));
         // A client that does not retry would otherwise end before most faults do.
-        if let Some(lasts) = length(&mut fault.kind).filter(|_| rng.below(2) == 0) {
+        if let Some(lasts) = length(&mut fault.kind)
+            && rng.below(2) == 0
+        {
             *lasts = moment(rng, took / 4).max(Duration::from_millis(1)).min(*lasts);
         }
     }
-    (case.heal_at, case.end_at) = (case.heal_at + took, case.end_at + took);
+
+    case.heal_at += took;
+    case.end_at += took;
 }

@@ -89,6 +89,8 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
         }
 
         // A site that fires injects an error, which a test without faults does not expect.
-        node.choices.buggify_seed.take_if(|_| service.faults.is_empty());
+        if service.faults.is_empty() {
+            node.choices.buggify_seed = None;
+        }
     }
 }

@@ -1,4 +1,7 @@
 //! Keeps generated faults off the machines that do not allow their kinds.
+//!
+//! A group of machines may limit the kinds of faults that hit it. A generated fault that breaks
+//! such a limit is moved or removed. A group that allows no kind is *spared*.
 
 use super::{Group, Service, ServiceCase};
 use crate::kinds::DESTRUCTIVE;
@@ -23,7 +26,8 @@ pub const SHARED_KINDS: Faults = Faults::of(&[
 /// # Errors
 /// Names a kind that it cannot have.
 pub fn machine_kinds(kinds: Faults) -> Result<Faults, String> {
-    // `default` has some of them.
+    // The set `default` includes some shared kinds. The user has not named those, so they are
+    // dropped instead of refused.
     let kinds = if kinds.only(SYSTEM_DEFAULT) == SYSTEM_DEFAULT {
         kinds.without(SHARED_KINDS)
     } else {
@@ -62,12 +66,15 @@ impl Service {
 }
 
 impl Group {
+    /// Limits the faults on the group's machines to these kinds.
     pub(crate) fn limit(&mut self, kinds: Faults) {
         // An I/O error may end a process, so the machine must tolerate that or faults of its disk.
         let implying = STOPPING.and(Faults::of(&[FaultKind::FullDisk]));
-        (self.faults, self.has_io_errors) = (Some(kinds), !kinds.only(implying).is_empty());
+        self.faults = Some(kinds);
+        self.has_io_errors = !kinds.only(implying).is_empty();
     }
 
+    /// Returns whether a kind of fault may hit the group. One that destroys data needs `may_lose`.
     pub(crate) fn allows(&self, kind: impl Into<AnyKind>) -> bool {
         let kind = kind.into();
         // Saying how a member leaves is as good as listing that fault.
@@ -93,7 +100,8 @@ pub(super) fn admits(fault: &Kind, allows: impl Fn(NodeId) -> Option<bool>) -> b
 
 /// Moves each fault to a machine that allows it, or removes it if there is none.
 pub(super) fn retarget(case: &mut ServiceCase, service: &Service) {
-    let (rng, nodes) = (&mut Rng::new(mix(case.seed.0, KEY)), &case.nodes);
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    let nodes = &case.nodes;
     case.faults.retain_mut(|fault| {
         let kind = fault.kind.kind();
         let allows =
@@ -101,18 +109,24 @@ pub(super) fn retarget(case: &mut ServiceCase, service: &Service) {
         if admits(&fault.kind, allows) {
             return true;
         }
+
         let mut others: Vec<_> = (0..nodes.len() as u16).map(NodeId).collect();
         others.retain(|node| allows(*node) == Some(true));
         let other = others.get(rng.below(others.len().max(1) as u64) as usize).copied();
         match (&mut fault.kind, other) {
+            // A fault on several machines keeps those that allow it, and moves only if none does.
             (Kind::Cut { nodes, .. } | Kind::PowerLoss { nodes, .. }, _) => {
                 nodes.retain(|node| allows(*node) != Some(false));
-                nodes.extend(other.filter(|_| nodes.is_empty()));
+                if nodes.is_empty() {
+                    nodes.extend(other);
+                }
                 !nodes.is_empty()
             }
             (Kind::SlowLink { .. }, _) | (_, None) => false,
             (kind, Some(other)) => {
-                kind.nodes_mut().into_iter().for_each(|node| *node = other);
+                for node in kind.nodes_mut() {
+                    *node = other;
+                }
                 true
             }
         }

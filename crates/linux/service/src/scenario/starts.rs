@@ -2,6 +2,10 @@
 //!
 //! A batch is a run of consecutive cases. Its start is a seed for the time in which the machines
 //! get ready and the clients load. A cold run takes the same steps without a fork.
+//!
+//! A case has a start of its own if anything in it must happen during that time: a wrong clock, a
+//! crash during the first start, or an *eager* start, in which services do not wait for their
+//! dependencies.
 
 use super::config::{Config, Settings, Start, set_anchors};
 use super::timing::{self, CALL_TIMEOUT};
@@ -16,11 +20,13 @@ const KEY: u64 = u64::from_be_bytes(*b"startups");
 
 /// One in this many cases has a start of its own, so that starts stay tested.
 const OWN_START_ONE_IN: u64 = 16;
-/// Of each 16 consecutive cases, this many at the beginning are exempt from that. A short campaign
-/// then boots its machines only once after the first run.
+/// The length of the cycle of consecutive seeds to which the next two constants refer.
+const CYCLE: u64 = 16;
+/// In each cycle, this many cases at the beginning are exempt from [`OWN_START_ONE_IN`]. A short
+/// campaign then boots its machines only once after the first run.
 const SHARING_CASES: u64 = 4;
-/// Of each 16 consecutive cases, these do not wait for plain dependencies. They are not the first
-/// ones, because they run and shrink without snapshots.
+/// In each cycle, these cases are eager. They are not the first ones, because they run and shrink
+/// without snapshots.
 const EAGER_CASES: [u64; 2] = [6, 13];
 /// A clock's rate cannot change during a run. One in this many cases keeps a wrong rate, and so
 /// needs a start of its own too.
@@ -55,32 +61,38 @@ impl Service {
 
 /// Returns whether a new case does not wait for plain dependencies. It needs a start of its own.
 pub(super) fn is_eager(Seed(seed): Seed, service: &Service) -> bool {
-    service.options.has_plain_dependency && EAGER_CASES.contains(&(seed % 16))
+    service.options.has_plain_dependency && EAGER_CASES.contains(&(seed % CYCLE))
 }
 
 /// Gives a new case the start of its batch, unless it is to have its own.
 pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let keeps_rate = rng.below(WRONG_RATE_ONE_IN) == 0 || case.faults.iter().all(is_wrong_clock);
+
+    // After a shared start, a clock can become wrong only by a jump, and never in its rate.
     let is_early = |fault: &Fault| match is_wrong_rate(fault) {
         true => keeps_rate,
         false => is_wrong_clock(fault) && !may_jump(&case.nodes, service),
     };
+
     let has_own_start = if service.varies_starts {
         rng.below(2) == 0
     } else {
-        rng.below(OWN_START_ONE_IN) == 0 && case.seed.0 % 16 >= SHARING_CASES
+        rng.below(OWN_START_ONE_IN) == 0 && case.seed.0 % CYCLE >= SHARING_CASES
     };
     if has_own_start || Settings::of(&case.nodes).eager || case.faults.iter().any(is_early) {
         return;
     }
+
     case.faults.retain(|fault| !is_wrong_rate(fault));
     // The shrinker can then remove a fault without renumbering the earlier ones.
     case.faults.sort_by_key(|fault| timing::start(fault).unwrap_or(Duration::MAX));
-    // Each start would need serial runs of its own.
-    let usual =
-        usual(service).and_then(|start| start.seed).filter(|_| service.options.requests.is_some());
-    set(&mut case.nodes, usual.or(Some(explorer::batch_of(case.seed))), service);
+
+    // With `[requests]`, each start would need serial runs of its own, so all use the sweep's.
+    let has_requests = service.options.requests.is_some();
+    let usual_seed = if has_requests { usual(service).and_then(|start| start.seed) } else { None };
+    let seed = usual_seed.unwrap_or_else(|| explorer::batch_of(case.seed));
+    set(&mut case.nodes, Some(seed), service);
 }
 
 /// Returns the start of the sweep, which is also the first of a system's default campaign.
@@ -88,6 +100,8 @@ pub(crate) fn usual(service: &Service) -> Option<Start> {
     with_seed(Some(explorer::first_batch(explorer::campaign_of("tribunal.toml"))), service)
 }
 
+/// Returns a start with this seed, or else with its case's. Returns `None` if the test's setup
+/// takes too long for a [`Start`] to store.
 fn with_seed(seed: Option<u64>, service: &Service) -> Option<Start> {
     let at = timing::setup_time(service).saturating_sub(LOAD_TIME);
     let clients_at_us = u32::try_from(at.as_micros()).ok()?;
@@ -118,7 +132,8 @@ pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> 
 
 fn set(nodes: &mut [Config], seed: Option<u64>, service: &Service) {
     Settings::update(nodes, |settings| {
-        (settings.start, settings.exact_calls) = (with_seed(seed, service), true)
+        settings.start = with_seed(seed, service);
+        settings.exact_calls = true;
     });
 }
 
@@ -127,7 +142,8 @@ fn may_jump(nodes: &[Config], service: &Service) -> bool {
     nodes.iter().all(|node| service.can_hit(&node.name, FaultKind::WallJump))
 }
 
-/// Returns all that a run may know of its case during a shared start.
+/// Returns the *prefix* of a case: all that a run may know of it during a shared start. Cases with
+/// equal prefixes can use one snapshot.
 pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     let start = of(case)?;
     let mut nodes = case.nodes.clone();
@@ -159,8 +175,11 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
 pub(crate) fn settings(case: &ServiceCase, with_losses: bool) -> ServiceCase {
     let mut settings = ServiceCase { calls: Vec::new(), faults: Vec::new(), ..case.clone() };
     set_anchors(&mut settings.nodes, Vec::new());
-    for node in settings.nodes.iter_mut().filter(|_| !with_losses) {
-        (node.choices.lost, node.choices.loss_seed) = (None, None);
+    if !with_losses {
+        for node in &mut settings.nodes {
+            node.choices.lost = None;
+            node.choices.loss_seed = None;
+        }
     }
     settings
 }
@@ -170,6 +189,7 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
     if settings(one, false) != settings(other, false) {
         return Duration::ZERO;
     }
+
     let call_time = |id| one.calls.iter().find(|call| call.id == id).map(|call| call.at);
     let fault_time = |fault: &Fault| match fault.place {
         Place::At(at) => {
@@ -182,6 +202,7 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
         Place::Message(world::Address { origin: Origin::Call(id), .. }) => call_time(id),
         Place::Effect { .. } | Place::Message(_) => None,
     };
+
     let mut times = Vec::new();
     for (case, other) in [(one, other), (other, one)] {
         let same_losses = settings(case, true) == settings(other, true);

@@ -85,7 +85,7 @@ pub struct Account {
     pub lines: Vec<String>,
     /// The reasons why the campaign does not hold, even if every case does.
     pub problems: Vec<String>,
-    /// The same for programs.
+    /// The report as JSON.
     pub json: serde_json::Value,
 }
 

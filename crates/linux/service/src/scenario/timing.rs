@@ -24,30 +24,39 @@ const KEY: u64 = u64::from_be_bytes(*b"timescal");
 
 /// Randomly varies a case's timing, except for durations that the test's options fix.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
-    let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), &service.options);
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    let options = &service.options;
+
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
     // the cost of stretched cases.
-    let (heal_at, sooner) = (case.heal_at, pick(rng, &[1, 2, 5, 5]));
+    let heal_at = case.heal_at;
+    let divisor = pick(rng, &[1, 2, 5, 5]);
     for call in case.calls.iter_mut().filter(|call| call.at > heal_at) {
-        call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / sooner);
+        call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / divisor);
     }
+
+    // A tenth of the cases are scaled, and a fifth get one long fault.
     match rng.below(10) {
         _ if options.fault_period.is_some() => {}
         0 => {
             let factor = pick(rng, &[2, 4, 4, 8]) as u32;
             warp(case, |at| at * factor);
         }
-        1 | 2 => _ = prolong_one_fault(case, rng),
+        1 | 2 => prolong_one_fault(case, rng),
         _ => {}
     }
+
     if options.call_timeout.is_none() {
         case.clients.give_up *= pick(rng, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
     }
+
     // A node that is down until the heal must have time to start before the last calls.
-    let (startup, heal_at) = (options.startup_time.unwrap_or_default(), case.heal_at);
+    let startup = options.startup_time.unwrap_or_default();
+    let heal_at = case.heal_at;
     case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += startup);
     let setup = setup_time(service);
     case.end_at = case.heal_at + setup + startup + service.finish_timeout();
+
     // In most cases, calls and faults wait until the setup is done. In the rest, faults can also
     // hit the service's startup.
     let waits = if service.shares_starts() { starts::of(case).is_some() } else { rng.below(4) > 0 };
@@ -63,8 +72,10 @@ pub(crate) fn races_idle_timers(case: &ServiceCase) -> bool {
 
 /// Returns when the calls can begin, after the test has started its clients.
 pub fn setup_time(Service { options, setup, .. }: &Service) -> Duration {
-    let startup = options.startup_time.filter(|_| !options.client_kind.is_system());
-    startup.unwrap_or_default().max(*setup)
+    if options.client_kind.is_system() {
+        return *setup;
+    }
+    options.startup_time.unwrap_or_default().max(*setup)
 }
 
 /// Removes the calls of a case whose test makes only scripted ones, and moves its faults into the
@@ -77,7 +88,8 @@ pub(super) fn fit_to_script(case: &mut ServiceCase, length: Duration) {
         fault.place = Place::At(moment(rng, length));
     }
     let later = length.saturating_sub(case.heal_at);
-    (case.heal_at, case.end_at) = (case.heal_at + later, case.end_at + later);
+    case.heal_at += later;
+    case.end_at += later;
 }
 
 /// Returns how long `Trial::heal` waits after the faults have ended.
@@ -118,10 +130,12 @@ fn time_since_first_outage(case: &ServiceCase) -> Duration {
     case.heal_at.saturating_sub(first)
 }
 
+/// Draws a time in whole microseconds below `before`, or zero if there is none.
 pub(super) fn moment(rng: &mut Rng, before: Duration) -> Duration {
     Duration::from_micros(rng.below((before.as_micros() as u64).max(1)))
 }
 
+/// Returns the time of a fault, unless it is placed at a call or an event.
 pub(super) fn start(fault: &Fault) -> Option<Duration> {
     match fault.place {
         Place::At(at) => Some(at),
@@ -143,9 +157,11 @@ pub fn length(kind: &mut Kind) -> Option<&mut Duration> {
     }
 }
 
-/// Maps the times of calls, faults and the heal through an increasing function.
+/// Maps the times of calls, faults and the heal through an increasing function. Calls after the
+/// heal keep their distance from it.
 fn warp(case: &mut ServiceCase, to: impl Fn(Duration) -> Duration) {
-    let (before, after) = (case.heal_at, to(case.heal_at));
+    let before = case.heal_at;
+    let after = to(before);
     case.heal_at = after;
     for call in &mut case.calls {
         call.at = call.at.checked_sub(before).map_or(to(call.at), |late| after + late);
@@ -162,7 +178,8 @@ fn warp(case: &mut ServiceCase, to: impl Fn(Duration) -> Duration) {
 /// Stretches the time from the start of the calls to the heal, until it is at least this long.
 pub(super) fn stretch(case: &mut ServiceCase, service: &Service, length: Duration) {
     let first = case.calls.first().map_or(service.setup, |call| call.at);
-    let (from, heal_at) = (first.min(case.heal_at / 2).max(service.setup), case.heal_at);
+    let heal_at = case.heal_at;
+    let from = first.min(heal_at / 2).max(service.setup);
     let span = heal_at.saturating_sub(from).max(Duration::from_millis(1));
     let factor = length.as_micros().div_ceil(span.as_micros()).max(1) as u32;
     warp(case, |at| at.checked_sub(from).map_or(at, |late| from + late * factor));
@@ -170,14 +187,17 @@ pub(super) fn stretch(case: &mut ServiceCase, service: &Service, length: Duratio
 }
 
 /// Lengthens one fault by several seconds, and moves a quarter of the calls into the added time.
-/// The other calls and faults keep their spacing. Returns `None` if no fault has a duration.
-fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) -> Option<()> {
+/// The other calls and faults keep their spacing. Does nothing if no fault has a duration.
+fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) {
     let span = |fault: &Fault| Some((start(fault)?, *length(&mut fault.kind.clone())?));
     let spans: Vec<_> = case.faults.iter().filter_map(span).collect();
-    let (at, lasts) = *spans.get(rng.below(spans.len().max(1) as u64) as usize)?;
+    let index = rng.below(spans.len().max(1) as u64) as usize;
+    let Some(&(at, lasts)) = spans.get(index) else { return };
+
     let from = at + moment(rng, lasts.min(case.heal_at.saturating_sub(at)));
     let gap = Duration::from_secs(pick(rng, &[4, 4, 6, 6, 12, 12, 20, 40]));
     warp(case, |at| if at > from { at + gap } else { at });
+
     let mut times: Vec<Duration> = case.calls.iter().map(|call| call.at).collect();
     for at in &mut times {
         if rng.below(4) == 0 {
@@ -185,8 +205,9 @@ fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) -> Option<()> {
         }
     }
     times.sort_unstable();
-    case.calls.iter_mut().zip(times).for_each(|(call, at)| call.at = at);
-    Some(())
+    for (call, at) in case.calls.iter_mut().zip(times) {
+        call.at = at;
+    }
 }
 
 /// Makes room for a long fault before the heal, and for as long a wait after it.

@@ -56,8 +56,9 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
 
     // A node builds its runtime as it starts, so the cases that share a start share that too.
     let start_seed = starts::of(case).and_then(|start| start.seed).unwrap_or(case.seed.0);
-    let is_open = has_closures && !service.options.has_flavor && !service.options.multi_thread;
-    let multi_thread = is_open && Rng::new(mix(start_seed, !KEY)).below(2) == 0;
+    let may_choose_flavor =
+        has_closures && !service.options.has_flavor && !service.options.multi_thread;
+    let multi_thread = may_choose_flavor && Rng::new(mix(start_seed, !KEY)).below(2) == 0;
     Settings::update(&mut case.nodes, |settings| settings.multi_thread = multi_thread);
 
     if rng.below(BUSY_ONE_IN) == 0 && has_closures {
@@ -68,6 +69,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     }
 }
 
+/// Makes each machine that may be paused busy, and lets the calls arrive in bursts.
 fn make_busy(case: &mut ServiceCase, service: &Service) {
     for Config { name, choices, .. } in &mut case.nodes {
         choices.busy = service.can_hit(name, FaultKind::Pause);
@@ -79,13 +81,16 @@ fn make_busy(case: &mut ServiceCase, service: &Service) {
 
 /// Makes the calls of each period at once.
 pub(super) fn make_bursts(case: &mut ServiceCase) {
-    let mut burst = None;
+    let mut burst_start: Option<Duration> = None;
     for call in case.calls.iter_mut().filter(|call| call.at < case.heal_at) {
-        burst.take_if(|start| call.at >= *start + BURST_PERIOD);
-        call.at = call.at.min(*burst.get_or_insert(call.at));
+        match burst_start {
+            Some(start) if call.at < start + BURST_PERIOD => call.at = call.at.min(start),
+            _ => burst_start = Some(call.at),
+        }
     }
 }
 
+/// Replaces the clients' crashes by hang-ups right after some of their requests.
 fn add_hang_ups(case: &mut ServiceCase, rng: &mut Rng) {
     let heal_at = case.heal_at;
     let early = case.calls.iter().filter(|call| call.at < heal_at);

@@ -1,4 +1,8 @@
 //! Tells whether the faults of a saved case still strike where they did.
+//!
+//! A case that passes after an edit shows a fix only if it still does what it did. Otherwise it has
+//! *drifted*. An [anchored](anchors) fault has drifted if its event no longer happens. For any
+//! other, the saved case stores a *witness*, the last effect before it, which a replay compares.
 
 use super::{Anchor, Timeline};
 use crate::scenario::config::{Preemption, Rule, Settings};
@@ -16,39 +20,44 @@ const MAX_LISTED: usize = 4;
 /// Describes each fault and preemption whose event has not happened, and what has instead.
 pub(crate) fn lost_anchors(case: &ServiceCase, traced: &Traced) -> Vec<String> {
     let run = Timeline::new(case, traced);
-    let describe = |anchor: &Anchor| {
-        let (event, since) = (anchor.event.as_ref()?, anchor.since);
-        let own =
-            run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == event.machine);
-        let mut labels: Vec<&str> = own.map(|effect| &*effect.label).collect();
-        let has_happened =
-            labels.iter().filter(|label| **label == event.does).count() >= event.nth as usize;
-        let part = match anchor.places {
-            Some(Origin::Fault(id)) if !run.hits.contains_key(&id) => {
-                format!(
-                    "fault {id} ({})",
-                    case.faults.iter().find(|fault| fault.id == id)?.kind.kind()
-                )
-            }
-            None if !has_happened => "a preemption".to_owned(),
-            _ => return None,
-        };
-        let mut seen = BTreeSet::new();
-        labels.retain(|label| seen.insert(*label));
-        labels.truncate(MAX_LISTED);
-        let now = match &labels[..] {
-            _ if has_happened => "that now comes too late, after the faults have ended".to_owned(),
-            [] => format!("{} now does nothing", event.machine),
-            _ => format!("{} now does `{}`", event.machine, labels.join("`, `")),
-        };
-        let edge = match event.edge {
-            Edge::Before => "before",
-            Edge::During => "during",
-            Edge::After => "after",
-        };
-        Some(format!("{part} came {edge} {event} since {since}, but {now}"))
+    anchors::of(case).filter_map(|anchor| describe_if_lost(anchor, case, &run)).collect()
+}
+
+/// Describes an anchor, if its fault has not struck or the event of its preemption is missing.
+fn describe_if_lost(anchor: &Anchor, case: &ServiceCase, run: &Timeline) -> Option<String> {
+    let event = anchor.event.as_ref()?;
+    let since = anchor.since;
+    let own = run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == event.machine);
+    let mut labels: Vec<&str> = own.map(|effect| &*effect.label).collect();
+    let has_happened =
+        labels.iter().filter(|label| **label == event.does).count() >= event.nth as usize;
+
+    let part = match anchor.places {
+        Some(Origin::Fault(id)) if !run.hits.contains_key(&id) => {
+            let fault = case.faults.iter().find(|fault| fault.id == id)?;
+            format!("fault {id} ({})", fault.kind.kind())
+        }
+        None if !has_happened => "a preemption".to_owned(),
+        _ => return None,
     };
-    anchors::of(case).filter_map(describe).collect()
+
+    let mut seen = BTreeSet::new();
+    labels.retain(|label| seen.insert(*label));
+    labels.truncate(MAX_LISTED);
+    let now = if has_happened {
+        "that now comes too late, after the faults have ended".to_owned()
+    } else if labels.is_empty() {
+        format!("{} now does nothing", event.machine)
+    } else {
+        format!("{} now does `{}`", event.machine, labels.join("`, `"))
+    };
+
+    let edge = match event.edge {
+        Edge::Before => "before",
+        Edge::During => "during",
+        Edge::After => "after",
+    };
+    Some(format!("{part} came {edge} {event} since {since}, but {now}"))
 }
 
 /// Returns the last effect before each fault or listed preemption that has no anchor.
@@ -60,8 +69,10 @@ pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String,
         let last = earlier.rfind(|effect| thread.is_none_or(|thread| thread == effect.thread));
         format!("{}: {}", run.host(node), last.map_or("start", |effect| &effect.label))
     };
+
     let mut witnesses = BTreeMap::new();
     for fault in &case.faults {
+        // A wrong clock applies from the start, and a fault on a call moves with its call.
         if !is_wrong_clock(fault)
             && !matches!(fault.place, Place::Call(_))
             && anchors::find(case, Origin::Fault(fault.id)).is_none()
@@ -70,14 +81,20 @@ pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String,
             witnesses.insert(format!("fault {}", fault.id), last(*at, *node, None));
         }
     }
-    let is_listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-    // Other schedules are searched instead. But those of a system cannot replace all of its own.
+
+    // Random preemptions have no fixed places from which they could drift.
+    if case.nodes.iter().any(|node| node.choices.preempts_at_random()) {
+        return witnesses;
+    }
+
+    // A preemption needs no witness if a replay searches other schedules for it. That search
+    // covers all preemptions of a solo test, but otherwise only those between system calls.
     let settings = Settings::of(&case.nodes);
     let is_searched = |preemption: &Preemption| {
         settings.follows(Rule::AnchoredPreemptions)
             && (settings.solo || preemption.is_between_calls())
     };
-    let witnessed = run.preemptions.iter().filter(|(.., own)| is_listed && !is_searched(own));
+    let witnessed = run.preemptions.iter().filter(|(.., own)| !is_searched(own));
     for (at, node, preemption) in witnessed {
         let name = format!(
             "the preemption of thread {} at its call {}",

@@ -37,7 +37,8 @@ pub const LONGEST_WAIT: Duration = Duration::from_secs(10);
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Anchor {
-    /// The fault or the call. Without one, the event's thread is preempted for `delay`.
+    /// The fault or the call that the anchor places. Without one, the anchor is a preemption: the
+    /// event's thread is suspended for `delay`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub places: Option<Origin>,
     /// The call, the fault or the first boot from which events and time count.
@@ -82,21 +83,23 @@ impl fmt::Display for Event {
 }
 
 impl Anchor {
+    /// Returns whether the case still has both what the anchor places and what it counts from.
     fn is_live(&self, case: &ServiceCase) -> bool {
-        let call = |id| case.calls.iter().position(|call| call.id == id);
+        let position_of = |id| case.calls.iter().position(|call| call.id == id);
         let has = |origin| match origin {
-            Origin::Call(id) => call(id).is_some() || id > FIRST_SCRIPTED,
+            Origin::Call(id) => position_of(id).is_some() || id > FIRST_SCRIPTED,
             Origin::Fault(id) => {
                 case.faults.iter().any(|fault| fault.id == id) || faults::find(case, id).is_some()
             }
-            // A shared start does not know its case yet.
+
+            // Cases with a shared start boot before their anchors are known.
             Origin::Boot(_) => starts::of(case).is_none(),
             Origin::Heal => false,
         };
         match (self.places, self.since) {
             // A call that waited for a later one might wait forever.
             (Some(Origin::Call(own)), Origin::Call(id)) => {
-                call(id).is_some_and(|position| Some(position) < call(own))
+                position_of(id).zip(position_of(own)).is_some_and(|(awaited, own)| awaited < own)
             }
             (part, since) => part.is_none_or(has) && has(since),
         }

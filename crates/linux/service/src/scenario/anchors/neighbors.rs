@@ -1,8 +1,11 @@
 //! Variants of a saved case that may reach its bug again after the code has changed. They keep its
 //! seed, and so its operations.
+//!
+//! An edit may only have moved the bug: by a system call, a message or a few milliseconds. So each
+//! *neighbor* moves one part of the case a little: a fault, a preemption, a lost write or a call.
 
 use super::derive::hold;
-use super::{Anchor, Effect, Timeline};
+use super::{Anchor, Effect, Event, Timeline};
 use crate::scenario::faults::{self, Effect as FaultEffect, ServiceFault};
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Config, Service, ServiceCase, anchors, races, timing};
@@ -13,15 +16,25 @@ use world::{Edge, Origin, Place};
 /// A variant, with a description of its change.
 type Neighbor = (String, ServiceCase);
 
-/// The changes to a count, and to a time in milliseconds.
+/// The changes to a count of events, the likeliest first.
 const COUNTS: [i32; 6] = [1, -1, 2, -2, 3, 4];
+/// The changes to a time, the likeliest first.
 const MILLISECONDS: [i32; 12] = [4, -4, 1, -1, 8, -8, 16, -16, 32, -32, 64, -64];
 
-/// A fault has far fewer likely places than a preemption.
+/// The most neighbors of a case without preemptions. A fault has far fewer likely places.
 pub(in crate::scenario) const MAX_WITHOUT_PREEMPTIONS: usize = 16;
 
 /// The most other events to which one fault or preemption is moved.
 const MAX_EVENTS: usize = 8;
+/// The most effects among which those events are chosen.
+const MAX_EFFECTS: usize = 4 * MAX_EVENTS;
+/// The most long preemptions to try, and the most among which they are chosen.
+const MAX_HOLDS: usize = 2 * MAX_EVENTS;
+const MAX_HOLD_CANDIDATES: usize = 8 * MAX_EVENTS;
+/// A fault on a connection is tried at each of this many replies and requests.
+const MAX_MESSAGES: u32 = 4;
+/// The number of other choices of lost writes to try.
+const LOSS_VARIANTS: u32 = 6;
 
 /// Returns the neighbors of a case, given its run that passes. Each of its parts gets its likeliest
 /// change before any gets a second one.
@@ -49,9 +62,9 @@ pub(in crate::scenario) fn neighbors(
 
     let mut all: Vec<Neighbor> = Vec::new();
     for rank in 0..lists.iter().map(Vec::len).max().unwrap_or(0) {
-        for neighbor in lists.iter().filter_map(|list| list.get(rank)) {
-            if neighbor.1 != *case && all.iter().all(|(_, other)| *other != neighbor.1) {
-                all.push(neighbor.clone());
+        for (text, variant) in lists.iter().filter_map(|list| list.get(rank)) {
+            if variant != case && all.iter().all(|(_, other)| other != variant) {
+                all.push((text.clone(), variant.clone()));
             }
         }
     }
@@ -69,22 +82,28 @@ fn shifted(time: Duration, millis: i32) -> Duration {
 /// Postpones the whole case, if its first call is late because the machines start more slowly.
 fn postponed(case: &ServiceCase, run: &Timeline) -> Option<Neighbor> {
     let first = case.calls.iter().min_by_key(|call| call.at)?;
-    let late = run.insight().taken.get(&first.id)?.checked_sub(nanos(first.at))?;
-    let (mut case, by) = (case.clone(), Duration::from_millis(late / 1_000_000));
+    let late_ns = run.insight().taken.get(&first.id)?.checked_sub(nanos(first.at))?;
+    let by = Duration::from_millis(late_ns / 1_000_000);
+
+    let mut case = case.clone();
     timing::postpone(&mut case, by);
-    let own = case.nodes.iter_mut().flat_map(|node| &mut node.faults);
-    let is_timed = |effect| !matches!(effect, FaultEffect::EarlyCrash { .. });
-    own.filter(|fault| fault.since_call.is_none() && is_timed(fault.effect))
-        .for_each(|fault| fault.at += by);
+    for fault in case.nodes.iter_mut().flat_map(|node| &mut node.faults) {
+        // The other faults count from a call or from their machine's start, and move with it.
+        if fault.since_call.is_none() && !matches!(fault.effect, FaultEffect::EarlyCrash { .. }) {
+            fault.at += by;
+        }
+    }
     case.end_at += by;
     Some((format!("everything is {by:?} later"), case))
 }
 
+/// Moves the fault with this index: by its anchor, or else by its count of events or its time.
 fn moved_faults(case: &ServiceCase, index: usize, run: &Timeline) -> Vec<Neighbor> {
     let fault = &case.faults[index];
     if let Some(anchor) = anchors::find(case, Origin::Fault(fault.id)) {
         return moved_anchors(case, anchor, run);
     }
+
     let counted = |by: &i32| {
         let mut case = case.clone();
         let (Place::Effect { nth, .. } | Place::Message(world::Address { nth, .. })) =
@@ -95,8 +114,10 @@ fn moved_faults(case: &ServiceCase, index: usize, run: &Timeline) -> Vec<Neighbo
         *nth = nth.checked_add_signed(*by).filter(|nth| *nth > 0)?;
         Some((format!("fault {} moves by {by:+} events", fault.id), case))
     };
+
     let timed = |by: &i32| {
-        let (mut case, Place::At(at)) = (case.clone(), &fault.place) else { return None };
+        let Place::At(at) = &fault.place else { return None };
+        let mut case = case.clone();
         case.faults[index].place = Place::At(shifted(*at, *by));
         (!is_wrong_clock(fault)).then(|| (format!("fault {} moves by {by:+} ms", fault.id), case))
     };
@@ -105,33 +126,16 @@ fn moved_faults(case: &ServiceCase, index: usize, run: &Timeline) -> Vec<Neighbo
 
 /// Moves an anchored fault to other events of the same machine, to its recorded time, and in time.
 fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Neighbor> {
-    let (name, since) = (anchor.places.map(String::from).unwrap_or_default(), anchor.since);
+    let name = anchor.places.map(String::from).unwrap_or_default();
     let mut moved = Vec::new();
     if let Some(old) = &anchor.event {
-        let own =
-            run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == old.machine);
-        let mut events: Vec<_> =
-            own.take(4 * MAX_EVENTS).map(|effect| run.event(since, effect, old.edge)).collect();
-        // The fault ends its run's list, so later events are known only by their counts.
-        events.extend([1, 2].map(|by| super::Event {
-            nth: old.nth.saturating_add(by),
-            step: None,
-            ..old.clone()
-        }));
-        let verb = |label: &str| label.split(' ').next().map(str::to_owned);
-        events.sort_by_key(|event| {
-            (
-                event.does != old.does,
-                verb(&event.does) != verb(&old.does),
-                event.nth.abs_diff(old.nth),
-            )
-        });
-        events.dedup();
-        for event in events.into_iter().filter(|event| event != old).take(MAX_EVENTS) {
+        for event in similar_events(old, anchor.since, run) {
             let text = format!("{name} moves to {event}");
             moved.push((text, Anchor { event: Some(event), ..anchor.clone() }));
         }
     }
+
+    // Changes of the delay alternate with changes of the event.
     let timed =
         MILLISECONDS.into_iter().filter(|by| *by > 0 || !anchor.delay.is_zero()).map(|by| {
             let delay = shifted(anchor.delay, by);
@@ -142,9 +146,31 @@ fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Nei
     }
     let replace = |(text, new)| (text, anchors::replacing(case, anchor, new));
     let mut all: Vec<_> = moved.into_iter().map(replace).collect();
+
+    // The second variant has no anchor, so the fault's own place applies.
     let others = anchors::of(case).filter(|other| *other != anchor).cloned();
     all.insert(1, (format!("{name} strikes at its recorded time"), anchors::with(case, others)));
     all
+}
+
+/// Returns other events of the same machine since a call or a fault, the most similar first.
+fn similar_events(old: &Event, since: Origin, run: &Timeline) -> Vec<Event> {
+    let own = run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == old.machine);
+    let mut events: Vec<_> =
+        own.take(MAX_EFFECTS).map(|effect| run.event(since, effect, old.edge)).collect();
+    // The fault may have prevented later events, so they are known only by their counts.
+    events.extend([1, 2].map(|by| Event {
+        nth: old.nth.saturating_add(by),
+        step: None,
+        ..old.clone()
+    }));
+
+    let verb = |label: &str| label.split(' ').next().map(str::to_owned);
+    events.sort_by_key(|event| {
+        (event.does != old.does, verb(&event.does) != verb(&old.does), event.nth.abs_diff(old.nth))
+    });
+    events.dedup();
+    events.into_iter().filter(|event| event != old).take(MAX_EVENTS).collect()
 }
 
 /// Moves a fault on a connection to each of the next replies and requests. Its own run lacks the
@@ -153,9 +179,11 @@ fn counted_breaks(case: &ServiceCase, node: usize, old: ServiceFault) -> Vec<Nei
     let FaultEffect::Break { phase, breakage, .. } = old.effect else { return Vec::new() };
     let others = anchors::of(case).filter(|anchor| anchor.places != Some(Origin::Fault(old.id)));
     let case = anchors::with(case, others.cloned());
+
     let reply = if let Phase::Reply { .. } = phase { phase } else { Phase::Reply { bytes: 0 } };
     let mut phases = [("reply", reply), ("request", Phase::Request)];
     phases.sort_by_key(|(_, other)| *other != phase);
+
     let vary = |((name, phase), nth)| {
         let mut case = case.clone();
         let fault = case.nodes[node].faults.iter_mut().find(|fault| fault.id == old.id)?;
@@ -165,11 +193,12 @@ fn counted_breaks(case: &ServiceCase, node: usize, old: ServiceFault) -> Vec<Nei
     phases
         .into_iter()
         .filter(|(_, phase)| breakage.suits(*phase))
-        .flat_map(|phase| (1..=4).map(move |nth| (phase, nth)))
+        .flat_map(|phase| (1..=MAX_MESSAGES).map(move |nth| (phase, nth)))
         .filter_map(vary)
         .collect()
 }
 
+/// Moves each service fault that has no anchor: by its count of events, or else in time.
 fn service_faults(case: &ServiceCase) -> Vec<Neighbor> {
     let mut all = Vec::new();
     for (count, millis) in COUNTS.into_iter().zip(MILLISECONDS) {
@@ -215,40 +244,45 @@ fn preemptions(case: &ServiceCase, run: &Timeline, service: &Service) -> Vec<Nei
             })
             || run.preemptions.iter().any(|(_, node, _)| *node == effect.node)
     };
+
     let mut calm = anchors::keeping(case, |anchor| anchor.places.is_some());
     calm.nodes.iter_mut().for_each(|node| node.choices.stop_preempting());
     let effects = run.insight().effects.iter().filter(is_preempted);
     let holds = effects.filter_map(|effect| hold(case, effect, run, service));
-    let mut holds: Vec<_> = holds.take(8 * MAX_EVENTS).collect();
+    let mut holds: Vec<_> = holds.take(MAX_HOLD_CANDIDATES).collect();
     holds.sort_by_key(|hold| hold.event.as_ref().map(|event| event.nth));
+
     let with = |hold: Anchor| {
         let event = hold.event.as_ref().filter(|event| event.edge == Edge::Before)?;
         let text = format!("one preemption comes before {event} since {}", hold.since);
         Some((text, anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))))
     };
-    holds.into_iter().take(2 * MAX_EVENTS).filter_map(with).collect()
+    holds.into_iter().take(MAX_HOLDS).filter_map(with).collect()
 }
 
 /// Changes which writes a power loss discards.
 fn losses(case: &ServiceCase) -> Vec<Neighbor> {
-    let lists = |config: &Config| config.choices.lost.iter().flatten().next().is_some();
-    let vary = |step: u32| {
+    let mut all = Vec::new();
+    for step in 1..=LOSS_VARIANTS {
         let mut case = case.clone();
-        for choices in
-            case.nodes.iter_mut().filter(|config| lists(config)).map(|config| &mut config.choices)
-        {
-            choices
-                .lost
-                .iter_mut()
-                .flatten()
-                .for_each(|lost| lost.write = lost.write.saturating_add(step.div_ceil(2)));
+        for Config { choices, .. } in &mut case.nodes {
+            if choices.lost.as_ref().is_none_or(Vec::is_empty) {
+                continue;
+            }
+
+            // The variants take turns: a random loss, or the listed one moved to later writes.
             if step.is_multiple_of(2) {
-                (choices.lost, choices.loss_seed) = (None, Some(step));
+                choices.lost = None;
+                choices.loss_seed = Some(step);
+            } else {
+                for lost in choices.lost.iter_mut().flatten() {
+                    lost.write = lost.write.saturating_add(step.div_ceil(2));
+                }
             }
         }
-        ("other unsynced writes are lost".to_owned(), case)
-    };
-    (1..=6).map(vary).collect()
+        all.push(("other unsynced writes are lost".to_owned(), case));
+    }
+    all
 }
 
 /// Widens the gaps before the calls, and then moves single calls a little.
@@ -266,9 +300,11 @@ fn spread(case: &ServiceCase) -> Vec<Neighbor> {
             fault.place =
                 timing::start(fault).map_or(fault.place.clone(), |at| Place::At(later(at)));
         }
-        (case.heal_at, case.end_at) = (later(case.heal_at), later(case.end_at));
+        case.heal_at = later(case.heal_at);
+        case.end_at = later(case.end_at);
         (format!("the calls are {gap:?} further apart"), case)
     });
+
     let nudges =
         [1, 3].into_iter().flat_map(|by| (0..case.calls.len()).map(move |index| (index, by)));
     let nudged = nudges.map(|(index, by)| {

@@ -1,4 +1,7 @@
 //! When the calls and faults of a case have happened in one of its runs, among its effects.
+//!
+//! An *effect* is a system call that others can observe, such as a send or a write.
+//! [Anchors](super) are derived from these times. All are in nanoseconds of simulated time.
 
 use super::Event;
 use crate::scenario::config::{LostWrite, Preemption};
@@ -56,7 +59,7 @@ impl Effect {
     }
 }
 
-/// The way of a send over TCP.
+/// The destination of a send over TCP.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Transmission {
     /// The receiver.
@@ -105,11 +108,15 @@ pub(in crate::scenario) struct Timeline {
     data: Rc<RunData>,
     /// The host name of each node and client.
     hosts: Vec<String>,
+    /// When each call has begun.
     pub(in crate::scenario) began: BTreeMap<u32, u64>,
+    /// When each call has ended.
     pub(in crate::scenario) ended: BTreeMap<u32, u64>,
     /// When each fault has struck, and where.
     pub(in crate::scenario) hits: BTreeMap<u32, (u64, NodeId)>,
+    /// Each preemption, with its time and its machine.
     pub(super) preemptions: Vec<(u64, NodeId, Preemption)>,
+    /// The writes that power losses have discarded.
     pub(in crate::scenario) lost: Vec<LostWrite>,
 }
 
@@ -166,6 +173,7 @@ impl Timeline {
         earlier.max_by_key(|(_, at)| **at).map(|(id, _)| *id)
     }
 
+    /// Returns whether a call is in progress at a time.
     pub(in crate::scenario) fn is_open(&self, call: u32, at: u64) -> bool {
         self.began.get(&call).is_some_and(|began| *began <= at)
             && self.ended.get(&call).is_none_or(|ended| *ended >= at)
@@ -177,7 +185,9 @@ impl Timeline {
         since: Origin,
         until: u64,
     ) -> impl DoubleEndedIterator<Item = &Effect> + use<'_> {
-        let (all, from) = (&self.insight().effects, self.time(since).unwrap_or(u64::MAX));
+        let all = &self.insight().effects;
+        // No effect follows a call or a fault that has not happened.
+        let from = self.time(since).unwrap_or(u64::MAX);
         let later = &all[all.partition_point(|effect| effect.at <= from)..];
         later[..later.partition_point(|effect| effect.at <= until)].iter()
     }

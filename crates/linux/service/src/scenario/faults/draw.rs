@@ -1,4 +1,8 @@
 //! Adds the faults that only services have to generated cases.
+//!
+//! [`choose`] picks the kinds early, because they decide whether a case can share its start.
+//! [`draw()`] places the faults once the case's calls and times have been chosen. A list with
+//! repeated entries gives `pick` its odds.
 
 use super::{Effect, OUTLASTING_REPEATS, ROLLOUT_PAUSE, ServiceFault};
 use crate::kinds::pick;
@@ -31,11 +35,15 @@ const fn ms(count: u64) -> Duration {
 /// faults. Half of the rest get a single kind, and lose their other faults.
 pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> Vec<ServiceKind> {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
+
+    // `available_during` is judged only under its own kinds of faults, so a quarter of the cases
+    // keep no others.
     let available = service.options.available_kinds();
     if !available.is_empty() && rng.below(4) == 0 {
         case.faults.retain(|fault| available.has(fault.kind.kind()));
         case.network = case.network.calm();
     }
+
     let mut kinds = ServiceKind::ALL.to_vec();
     // `draw` adds these two beside any others.
     kinds.retain(|kind| !matches!(kind, ServiceKind::SmallBuffers | ServiceKind::Replace));
@@ -44,9 +52,11 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
     if kinds.is_empty() || has_others && rng.below(2) == 0 {
         return Vec::new();
     }
+
     let first = pick(rng, &kinds);
     if rng.below(2) == 0 {
-        (case.faults, case.network) = (Vec::new(), case.network.calm());
+        case.faults = Vec::new();
+        case.network = case.network.calm();
         return vec![first];
     }
     // An early crash is expensive, because its case cannot start from a snapshot.
@@ -101,19 +111,36 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], s
     }
 }
 
+/// Adds faults to one case.
 struct Drawer<'a> {
     rng: Rng,
     case: &'a mut ServiceCase,
     service: &'a Service,
+    /// The id of the next fault.
     id: u32,
 }
 
-/// The call from which a fault's time counts, and that time.
-type When = (Option<u32>, Duration);
+/// The time of a fault.
+#[derive(Clone, Copy)]
+struct When {
+    /// The call from whose start `at` counts. See [`ServiceFault::since_call`].
+    since_call: Option<u32>,
+    at: Duration,
+}
+
+impl When {
+    /// Returns a time that counts from no call.
+    fn absolute(at: Duration) -> Self {
+        Self { since_call: None, at }
+    }
+}
 
 impl Drawer<'_> {
+    /// Adds a fault of one kind to the machine with this index.
     fn add_kind(&mut self, node: usize, kind: ServiceKind) {
         let rng = &mut self.rng;
+
+        // How long after the start of a call the fault may come.
         let reach = pick(rng, &[ms(0), ms(10), ms(100), ms(1000)]);
         let (effect, reach) = match kind {
             ServiceKind::EarlyCrash => return self.add_early_crash(node),
@@ -122,7 +149,7 @@ impl Drawer<'_> {
             ServiceKind::StalledSync => return self.add_stall(node),
             ServiceKind::ErrorReply => return self.add_error_reply(node),
             ServiceKind::SmallBuffers => {
-                return self.add(node, (None, ms(0)), Effect::SmallBuffers);
+                return self.add(node, When::absolute(ms(0)), Effect::SmallBuffers);
             }
             ServiceKind::Wipe => (Effect::Wipe, reach),
             ServiceKind::Replace => {
@@ -130,7 +157,8 @@ impl Drawer<'_> {
             }
             ServiceKind::Reset | ServiceKind::HalfOpen => {
                 use Phase::{Accepted, Open, Reply, Request};
-                let (lost, cut) = (Reply { bytes: 0 }, Reply { bytes: rng.below(1 << 16) as u32 });
+                let lost = Reply { bytes: 0 };
+                let cut = Reply { bytes: rng.below(1 << 16) as u32 };
                 let phase = pick(rng, &[Accepted, Open, Open, Request, lost, lost, cut, cut]);
                 let breakage = match kind {
                     ServiceKind::Reset => pick(rng, &[Breakage::Reset, Breakage::Close]),
@@ -147,39 +175,44 @@ impl Drawer<'_> {
                 (Effect::NewAddress { down: pick(rng, &[ms(0), ms(100), ms(1000)]) }, reach)
             }
             ServiceKind::ClockStep => {
-                let (unit, sign) = (pick(rng, &[60, 60, 3600]), pick(rng, &[1, -1]));
-                (Effect::ClockStep { seconds: sign * unit * (1 + rng.below(12) as i64) }, reach)
+                let unit_s = pick(rng, &[60, 60, 3600]);
+                let sign = pick(rng, &[1, -1]);
+                (Effect::ClockStep { seconds: sign * unit_s * (1 + rng.below(12) as i64) }, reach)
             }
         };
-        let when = self.when(reach);
+        let when = self.draw_time(reach);
         self.add(node, when, effect);
     }
 
-    fn add(&mut self, node: usize, (since_call, at): When, effect: Effect) {
+    fn add(&mut self, node: usize, When { since_call, at }: When, effect: Effect) {
         self.case.nodes[node].faults.push(ServiceFault { id: self.id, since_call, at, effect });
         self.id += 1;
     }
 
     /// Picks a moment: usually within `reach` of a call's start, and otherwise any before the heal.
-    fn when(&mut self, reach: Duration) -> When {
+    fn draw_time(&mut self, reach: Duration) -> When {
         let Self { rng, case, service, .. } = self;
         let calls: Vec<_> = case.calls.iter().filter(|call| call.at < case.heal_at).collect();
         let first = calls.first().map_or(service.setup, |call| call.at);
         if calls.is_empty() || rng.below(5) == 0 {
-            let end = service.script_length.filter(|_| case.calls.is_empty());
-            return (None, first + moment(rng, end.unwrap_or(case.heal_at).saturating_sub(first)));
+            let end = if case.calls.is_empty() { service.script_length } else { None };
+            let span = end.unwrap_or(case.heal_at).saturating_sub(first);
+            return When::absolute(first + moment(rng, span));
         }
+
         let call = pick(rng, &calls);
         let delay = moment(rng, reach.min(case.heal_at - call.at));
         match service.options.client_kind {
             // Only the first call of each such client is seen.
-            ClientKind::Programs { has_history: false, .. } => (None, call.at + delay),
-            _ => (Some(call.id), delay),
+            ClientKind::Programs { has_history: false, .. } => When::absolute(call.at + delay),
+            _ => When { since_call: Some(call.id), at: delay },
         }
     }
 
+    /// Makes the lookups of a machine's name slow or fail for a while.
     fn add_dns(&mut self, node: usize) {
-        let (when, rng) = (self.when(ms(0)), &mut self.rng);
+        let when = self.draw_time(ms(0));
+        let rng = &mut self.rng;
         let slow = LookupFault::Slow(pick(rng, &[ms(200), ms(1000), ms(3000), ms(6000)]));
         let lookups = pick(rng, &[slow, LookupFault::Fail, LookupFault::Fail]);
         let lasts = pick(rng, &[ms(50), ms(300), ms(1000), ms(10_000)]);
@@ -187,18 +220,18 @@ impl Drawer<'_> {
         // A name is looked up again only after its connection has ended.
         let name = self.case.nodes[node].name.clone();
         if self.service.can_hit(&name, ServiceKind::Reset) && self.rng.below(2) == 0 {
-            let (phase, breakage) = (Phase::Open, Breakage::Reset);
-            self.add(node, when, Effect::Break { phase, nth: 0, breakage });
+            let reset_all = Effect::Break { phase: Phase::Open, nth: 0, breakage: Breakage::Reset };
+            self.add(node, when, reset_all);
         }
         if self.rng.below(2) == 0 {
-            let (lookups, lasts) = (LookupFault::Vanish, self.case.heal_at);
-            self.add(node, (None, ms(0)), Effect::Dns { lookups, lasts });
+            let vanish = Effect::Dns { lookups: LookupFault::Vanish, lasts: self.case.heal_at };
+            self.add(node, When::absolute(ms(0)), vanish);
         }
     }
 
     /// Answers one of a machine's next HTTP requests with an error, once or repeatedly.
     fn add_error_reply(&mut self, node: usize) {
-        let when = self.when(ms(0));
+        let when = self.draw_time(ms(0));
         let rng = &mut self.rng;
         let phase = pick(rng, &[Phase::Request, Phase::Reply { bytes: 0 }]);
         let repeats = pick(rng, &[0, OUTLASTING_REPEATS]);
@@ -216,7 +249,7 @@ impl Drawer<'_> {
 
     /// Stalls a machine's syncs for longer than the timeouts that usually guard them.
     fn add_stall(&mut self, node: usize) {
-        let when = self.when(ms(0));
+        let when = self.draw_time(ms(0));
         let lasts = pick(&mut self.rng, &[ms(3000), ms(8000), ms(8000), ms(30_000)]);
 
         // A test's own `fault_period` is a limit, so there the heal may end the stall.
@@ -230,6 +263,8 @@ impl Drawer<'_> {
         self.service.group(&self.case.nodes[node].name)
     }
 
+    /// Crashes a machine during its first start: after one of its changes to the disk, or at a
+    /// time.
     fn add_early_crash(&mut self, node: usize) {
         let measured = self.group(node).and_then(|group| group.first_start);
         let (took, changes) = measured.unwrap_or((SHORT_START, pick(&mut self.rng, &[4, 16])));
@@ -238,10 +273,13 @@ impl Drawer<'_> {
             true => (ms(0), 1 + rng.below(changes.into()) as u32),
             false => (moment(rng, took), 0),
         };
+
         let may_lose_power =
             self.service.can_hit(&self.case.nodes[node].name, FaultKind::PowerLoss);
         let loses_power = may_lose_power && rng.below(2) == 0;
-        self.add(node, (None, at), Effect::EarlyCrash { change, loses_power });
+        self.add(node, When::absolute(at), Effect::EarlyCrash { change, loses_power });
+
+        // The machine starts twice, so the rest of the case waits for that.
         timing::postpone(self.case, took);
         self.case.end_at += took;
     }
@@ -249,11 +287,15 @@ impl Drawer<'_> {
     /// Upgrades a node's group, and in half of the cases all others that have a new version.
     fn add_rollouts(&mut self, node: usize) {
         let mut groups = victims(self.case, self.service, ServiceKind::Upgrade);
+
+        // Keep the first machine of each group, and begin with the group of `node`.
         groups.dedup_by_key(|node| self.case.nodes[*node].name.clone());
         let first = groups.iter().rposition(|first| *first <= node).unwrap_or(0);
         groups.rotate_left(first);
         groups.truncate(pick(&mut self.rng, &[1, usize::MAX]));
-        groups.into_iter().for_each(|node| self.add_rollout(node));
+        for node in groups {
+            self.add_rollout(node);
+        }
     }
 
     /// Upgrades the machines of a node's group one by one, and sometimes rolls some of them back.
@@ -263,19 +305,26 @@ impl Drawer<'_> {
         members.retain(|other| self.case.nodes[*other].name == name);
         let turn = self.rng.below(members.len() as u64) as usize;
         members.rotate_left(turn);
+
+        // Each step is a machine, and whether it gets the new version.
         let mut steps: Vec<_> = members.iter().map(|node| (*node, true)).collect();
         if self.rng.below(3) == 0 {
             steps.truncate(1 + self.rng.below(members.len() as u64) as usize);
             steps.extend(steps.clone().into_iter().rev().map(|(node, _)| (node, false)));
         }
+
+        // Make room before the heal for each machine to start in turn.
         let step = match self.group(node).and_then(|group| group.first_start) {
             Some((took, _)) if self.service.options.client_kind.is_system() => took + ROLLOUT_PAUSE,
             _ => self.service.options.time_to_start(),
         };
         timing::stretch(self.case, self.service, step * (1 + steps.len() as u32));
-        let mut times: Vec<When> = steps.iter().map(|_| self.when(ms(10))).collect();
+
+        // A step waits for the previous machine to be ready, so steps with one time follow each
+        // other without a pause. Half of the rollouts are like that.
+        let mut times: Vec<When> = steps.iter().map(|_| self.draw_time(ms(10))).collect();
         let start = |id| self.case.calls.iter().find(|call| call.id == id).map(|call| call.at);
-        times.sort_by_key(|(call, at)| call.and_then(start).unwrap_or_default() + *at);
+        times.sort_by_key(|when| when.since_call.and_then(start).unwrap_or_default() + when.at);
         if self.rng.below(2) == 0 {
             times = vec![times[0]; times.len()];
         }

@@ -2,6 +2,10 @@
 //!
 //! Some random cases preempt threads at the breakpoints of atomics and locks, and a few by single
 //! steps. A short test without machines also gets a `plan`, which tries its schedules in order.
+//!
+//! A *hit* is a thread's arrival at a breakpoint. There, a picker may preempt it: either PCT
+//! (probabilistic concurrency testing), or a *hold* of fixed length at some *paths*, which are
+//! sites with their callers. See [`kernel::Picker`].
 
 mod neighbors;
 mod plan;
@@ -26,7 +30,7 @@ const STEPS: u32 = 24_000;
 
 /// A stop of this length outlasts the other preemptions of a test without `pause`.
 const USUAL_DELAY_US: u32 = 1000;
-/// One of this length also makes a thread of Python ask for the interpreter's lock.
+/// A stop of this length also makes another thread of Python ask for the interpreter's lock.
 const LONG_DELAY_US: u32 = 8000;
 /// In this time, a request that was sent together with another arrives too.
 const REQUEST_DELAY_US: u32 = 20_000;
@@ -80,8 +84,9 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let is_scheduled = explorer::is_scheduled(case.seed) && !service.is_solo;
     // A program's few scheduled cases are needed for their faults.
     if !(is_scheduled && service.runs_programs) && rng.below(odds.breakpoints) == 0 {
-        // The scheduler may replace the calls by its own.
-        let since_call = bring_calls_together(case, rng).filter(|_| !is_scheduled);
+        let first_of_burst = bring_calls_together(case, rng);
+        // The scheduler may replace the calls by its own, so its breakpoints wait for none.
+        let since_call = if is_scheduled { None } else { first_of_burst };
         for node in nodes {
             add_breakpoints(&mut case.nodes[node].choices, since_call, service, rng);
         }
@@ -98,7 +103,8 @@ fn bring_calls_together(case: &mut ServiceCase, rng: &mut Rng) -> Option<u32> {
 
     let early = Vec::from_iter(case.calls.iter().filter(|call| call.at < case.heal_at));
     let bursts = Vec::from_iter(early.chunk_by(|a, b| a.at == b.at));
-    // An early one leaves the later ones to the rest of the budget.
+
+    // The smaller of two draws favors early bursts. Any budget that is left covers the later ones.
     let index = rng.below(bursts.len().max(1) as u64).min(rng.below(bursts.len().max(1) as u64));
     Some(bursts.get(index as usize)?[0].id)
 }
@@ -108,6 +114,7 @@ fn listed_breakpoints(service: &Service) -> Breakpoints {
     Breakpoints { since_call: None, budget: HITS, spares_first: service.runs_libtest, picker: None }
 }
 
+/// Gives a machine breakpoints with a random picker, from the start of a call or at once.
 fn add_breakpoints(
     choices: &mut Choices,
     since_call: Option<u32>,
@@ -146,7 +153,9 @@ fn add_stepping(choices: &mut Choices, service: &Service, rng: &mut Rng) {
     };
 
     // Preemptions at system calls would keep two workers from starting side by side.
-    choices.preempt_one_in.take_if(|_| service.is_solo && only_workers);
+    if service.is_solo && only_workers {
+        choices.preempt_one_in = None;
+    }
     choices.stepping = Some(Stepping {
         seed: rng.below(1 << 16) as u32,
         budget: STEPS,

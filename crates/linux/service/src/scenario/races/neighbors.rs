@@ -15,6 +15,7 @@ use world::parts::Stops;
 /// A variant, with a description of its change.
 type Neighbor = (String, ServiceCase);
 
+/// The numbers of events by which the preemptions move, the likeliest first.
 const MOVES: [i32; 6] = [1, -1, 2, -2, 3, -3];
 /// The rates of preemptions at system calls, as one in so many.
 const RATES: [u32; 3] = [2, 4, 8];
@@ -35,7 +36,9 @@ pub(in crate::scenario) fn neighbors(case: &ServiceCase, service: &Service) -> [
     }
 
     let choices = || case.nodes.iter().map(|node| &node.choices);
-    let plan = service.plan.as_ref().filter(|_| choices().any(is_at_atomics));
+    let plan = if choices().any(is_at_atomics) { service.plan.as_ref() } else { None };
+
+    // The plan's first case has no preemptions, so it is skipped.
     let planned = (1..MAX_NEIGHBORS / 2).map_while(|position| plan?.case_at(service, position));
     let planned = planned.map(|case| ("threads are preempted at other atomics".to_owned(), case));
 
@@ -79,7 +82,8 @@ fn moved(case: &ServiceCase, count: i32) -> Neighbor {
 
 /// Replaces the preemptions by random ones of the same kind.
 fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
-    let (mut case, rng) = (case.clone(), &mut Rng::new(mix(KEY, number)));
+    let mut case = case.clone();
+    let rng = &mut Rng::new(mix(KEY, number));
     let mut is_at_calls = false;
 
     for Config { choices, .. } in case.nodes.iter_mut().filter(|node| is_preempted(node)) {
@@ -91,9 +95,11 @@ fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
         } else if let Some(delay_us) = stepped_delay_us(&old) {
             add_stepping(choices, service, rng);
             // Only long and sparse stops switch the threads of an interpreter.
-            if let Some(stepping) = choices.stepping.as_mut().filter(|_| delay_us >= LONG_DELAY_US)
+            if delay_us >= LONG_DELAY_US
+                && let Some(stepping) = &mut choices.stepping
             {
-                (stepping.stops, stepping.delay_us) = (Stops::Anywhere(SPARSE), delay_us);
+                stepping.stops = Stops::Anywhere(SPARSE);
+                stepping.delay_us = delay_us;
             }
         } else {
             is_at_calls = true;

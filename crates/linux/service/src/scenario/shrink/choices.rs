@@ -1,14 +1,23 @@
 //! Shrinks the machines' nondeterministic choices: preemptions, `buggify` calls, I/O errors and
 //! lost writes. Only those that the failure needs are kept.
+//!
+//! A new case draws its choices from seeds, which cannot be shrunk. So the shrinker reads from a
+//! run which choices were made, lists those in the case, and then removes entries from the list.
 
 use super::Shrinker;
 use crate::scenario::ServiceCase;
 use crate::scenario::config::{Breakpoints, Choices, Config, Firing, LostWrite, Preemption};
 use crate::scenario::event::EventData;
 use explorer::shrink::remove_chunks;
+use std::collections::BTreeSet;
 
-/// A machine's index, and one of its nondeterministic choices, such as a preemption.
-type Placed<T> = (usize, T);
+/// A nondeterministic choice, such as a preemption, of one machine.
+#[derive(Clone)]
+struct Placed<T> {
+    /// The index of the machine whose configuration lists it.
+    machine: usize,
+    choice: T,
+}
 
 /// A kind of choice, such as a preemption, that a case either draws at random or lists explicitly.
 trait Choice: Clone {
@@ -28,17 +37,20 @@ impl Choice for Preemption {
     }
 
     fn set(choices: &mut Choices, list: Vec<Self>) {
-        let breakpoints =
-            choices.breakpoints.filter(|_| list.iter().any(|own| own.atomic.is_some()));
+        let breakpoints = choices.breakpoints;
         choices.stop_preempting();
-        choices.breakpoints = breakpoints.map(|own| Breakpoints { picker: None, ..own });
+        // A preemption at an atomic needs the breakpoints, but not their random picker.
+        if list.iter().any(|preemption| preemption.atomic.is_some()) {
+            choices.breakpoints = breakpoints.map(|own| Breakpoints { picker: None, ..own });
+        }
         choices.preempt = list;
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
         let EventData::Preempt(preemption) = data else { return None };
         // The first node's configuration holds the clients' preemptions.
-        Some((if preemption.client.is_some() { 0 } else { machine }, preemption))
+        let machine = if preemption.client.is_some() { 0 } else { machine };
+        Some(Placed { machine, choice: preemption })
     }
 }
 
@@ -48,11 +60,13 @@ impl Choice for Firing {
     }
 
     fn set(choices: &mut Choices, list: Vec<Self>) {
-        (choices.buggify_seed, choices.buggify) = (None, list);
+        choices.buggify_seed = None;
+        choices.buggify = list;
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
-        if let EventData::Buggify(firing) = data { Some((machine, firing)) } else { None }
+        let EventData::Buggify(choice) = data else { return None };
+        Some(Placed { machine, choice })
     }
 }
 
@@ -65,11 +79,13 @@ impl Choice for LostWrite {
     }
 
     fn set(choices: &mut Choices, list: Vec<Self>) {
-        (choices.loss_seed, choices.lost) = (None, Some(list));
+        choices.loss_seed = None;
+        choices.lost = Some(list);
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
-        if let EventData::LostWrite(write) = data { Some((machine, write)) } else { None }
+        let EventData::LostWrite(choice) = data else { return None };
+        Some(Placed { machine, choice })
     }
 }
 
@@ -79,32 +95,37 @@ impl Shrinker<'_> {
     /// An explicit choice is identified by a count, which shifts when an earlier operation is
     /// removed. So random choices are made explicit only once the rest of the case `is_minimal`.
     pub(super) fn simplify_choices(&mut self, is_minimal: bool) {
-        self.list::<Preemption>(&[]);
-        self.list::<Firing>(&[]);
+        self.drop_all::<Preemption>();
+        self.drop_all::<Firing>();
         self.drop_io_errors();
         self.drop_evictions();
         self.simplify_faults();
         if is_minimal {
-            self.list_choices();
+            self.minimize_choices();
         } else if self.best.nodes.iter().any(|node| node.choices.buggify_seed.is_some()) {
             self.keep_one_site();
         }
     }
 
     /// Replaces the random choices by short lists.
-    pub(super) fn list_choices(&mut self) {
+    pub(super) fn minimize_choices(&mut self) {
         self.minimize_losses();
         self.minimize::<Firing>();
         self.minimize::<Preemption>();
     }
 
+    /// Tries the case without any choice of one kind.
+    fn drop_all<T: Choice>(&mut self) {
+        self.offer_choices::<T>(&[]);
+    }
+
     /// Replaces all choices of one kind with `list`, and keeps the change if the case still fails.
     /// Returns whether it does.
-    fn list<T: Choice>(&mut self, list: &[Placed<T>]) -> bool {
+    fn offer_choices<T: Choice>(&mut self, list: &[Placed<T>]) -> bool {
         let mut nodes = self.best.nodes.clone();
         for (index, node) in nodes.iter_mut().enumerate() {
-            let own = list.iter().filter(|(node, _)| *node == index);
-            T::set(&mut node.choices, own.map(|(_, choice)| choice.clone()).collect());
+            let own = list.iter().filter(|placed| placed.machine == index);
+            T::set(&mut node.choices, own.map(|placed| placed.choice.clone()).collect());
         }
         self.offer_nodes(nodes)
     }
@@ -113,6 +134,7 @@ impl Shrinker<'_> {
         self.offer(ServiceCase { nodes, ..self.best.clone() })
     }
 
+    /// Tries to remove each injected I/O error.
     pub(super) fn drop_io_errors(&mut self) {
         for node in 0..self.best.nodes.len() {
             for error in (0..self.best.nodes[node].choices.io_errors.len()).rev() {
@@ -123,14 +145,17 @@ impl Shrinker<'_> {
         }
     }
 
+    /// Replaces each service fault by the first of its simpler variants that still fails.
     pub(super) fn simplify_faults(&mut self) {
         for node in 0..self.best.nodes.len() {
             for index in 0..self.best.nodes[node].faults.len() {
-                self.best.nodes[node].faults[index].simpler().into_iter().any(|fault| {
+                for fault in self.best.nodes[node].faults[index].simpler() {
                     let mut nodes = self.best.nodes.clone();
                     nodes[node].faults[index] = fault;
-                    self.offer_nodes(nodes)
-                });
+                    if self.offer_nodes(nodes) {
+                        break;
+                    }
+                }
             }
         }
         self.minimize_repeats();
@@ -161,6 +186,7 @@ impl Shrinker<'_> {
         }
     }
 
+    /// Tries the case with the pages of failed syncs left in the cache.
     fn drop_evictions(&mut self) {
         let mut nodes = self.best.nodes.clone();
         nodes.iter_mut().for_each(|node| node.choices.evict = false);
@@ -173,7 +199,8 @@ impl Shrinker<'_> {
         if self.observe::<LostWrite>().is_empty() {
             let mut nodes = self.best.nodes.clone();
             for Config { choices, .. } in &mut nodes {
-                (choices.loss_seed, choices.lost) = (None, None);
+                choices.loss_seed = None;
+                choices.lost = None;
             }
             if self.offer_nodes(nodes) {
                 return;
@@ -192,10 +219,11 @@ impl Shrinker<'_> {
     /// Looks for one `buggify` site that causes the failure if it always fires. Unlike a list of
     /// calls, that choice stays valid when earlier operations are removed.
     fn keep_one_site(&mut self) {
-        let fired = self.observe::<Firing>().into_iter().map(|(_, firing)| firing.site);
-        for site in fired.collect::<std::collections::BTreeSet<_>>() {
-            let always = |node| (node, Firing { site: site.clone(), nth: None });
-            if self.list(&(0..self.best.nodes.len()).map(always).collect::<Vec<_>>()) {
+        let fired = self.observe::<Firing>().into_iter().map(|placed| placed.choice.site);
+        for site in fired.collect::<BTreeSet<_>>() {
+            let always =
+                |machine| Placed { machine, choice: Firing { site: site.clone(), nth: None } };
+            if self.offer_choices(&(0..self.best.nodes.len()).map(always).collect::<Vec<_>>()) {
                 return;
             }
         }
@@ -207,15 +235,17 @@ impl Shrinker<'_> {
             return;
         }
         let mut list = self.observe::<T>();
-        if !self.list(&list) {
+        if !self.offer_choices(&list) {
             return;
         }
 
+        // Each round halves the size of the chunks, or the list's length if that is now smaller.
+        // Rounding up makes the last round try single items, and the size 0 then ends the search.
         let halve = |size: usize, length| if size > 1 { size.min(length).div_ceil(2) } else { 0 };
         let count = list.len();
         remove_chunks(count, halve(count, count), halve, |chunk| {
             let rest = [&list[..chunk.start], &list[chunk.end..]].concat();
-            if self.list(&rest) {
+            if self.offer_choices(&rest) {
                 list = rest;
             }
             list.len()

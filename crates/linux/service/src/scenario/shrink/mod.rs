@@ -16,8 +16,10 @@ use explorer::scenario::{Candidates, Pass};
 /// The most long preemptions to try in place of short ones.
 const MAX_HOLDS: usize = 6;
 
+/// The state of one pass.
 struct Shrinker<'a> {
     service: &'a Service,
+    /// The simplest case so far that still fails.
     best: ServiceCase,
     with: Candidates<'a, ServiceCase>,
 }
@@ -29,12 +31,14 @@ pub(super) fn run(
     case: ServiceCase,
     with: Candidates<'_, ServiceCase>,
 ) {
+    // Reborrowing shortens the callbacks' lifetime to that of `service`.
     let with = Candidates { trace: with.trace, offer: with.offer };
     let mut shrinker = Shrinker { service, best: case, with };
     match pass {
         Pass::Quick => shrinker.shrink_quickly(),
         Pass::Unanchor => {
-            _ = shrinker.offer(anchors::keeping(&shrinker.best, |anchor| anchor.places.is_none()))
+            // An anchor that places no call or fault is a preemption, which would be lost.
+            shrinker.offer(anchors::keeping(&shrinker.best, |anchor| anchor.places.is_none()));
         }
         Pass::Choices { is_minimal } => {
             shrinker.share_start();
@@ -42,6 +46,8 @@ pub(super) fn run(
             if service.runs_programs {
                 shrinker.offer(anchors::paced(&shrinker.best, &shrinker.timeline(), service));
             }
+
+            // Try the case without its anchored preemptions.
             shrinker.offer(anchors::keeping(&shrinker.best, |anchor| anchor.places.is_some()));
             shrinker.simplify_choices(is_minimal);
         }
@@ -64,12 +70,24 @@ impl Shrinker<'_> {
         fails
     }
 
-    /// Returns the times of the best case. If runs are slow, the engine still has its run.
+    /// Offers cases in turn, and keeps the first that still fails. Returns whether one does.
+    fn offer_first(&mut self, cases: impl IntoIterator<Item = ServiceCase>) -> bool {
+        for case in cases {
+            if self.offer(case) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Returns when the best case's calls and faults happen. If runs are slow, the engine has
+    /// cached that run.
     fn timeline(&self) -> Timeline {
         Timeline::new(&self.best, &(self.with.trace)(&self.best))
     }
 
-    /// Gives the case a start that its variants can share, and an orderly one if possible.
+    /// Tries to start the services in the order of their dependencies, and to give the case a start
+    /// whose snapshot its variants can share.
     fn share_start(&mut self) {
         let mut orderly = self.best.clone();
         Settings::update(&mut orderly.nodes, |settings| settings.eager = false);
@@ -94,24 +112,28 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Replaces all preemptions by one long one that has an anchor. Returns whether that works.
-    fn hold_once(&mut self) -> bool {
+    /// Tries to replace all preemptions by a *hold*: one long preemption that has an anchor.
+    fn hold_once(&mut self) {
         let run = self.timeline();
         let mut calm = anchors::anchored(&self.best, &run, self.service, Fit::Syscalls);
         calm.nodes.iter_mut().for_each(|node| node.choices.stop_preempting());
-        let mut holds = anchors::holds(&self.best, &run, self.service).into_iter().take(MAX_HOLDS);
-        holds
-            .any(|hold| self.offer(anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))))
+
+        let holds = anchors::holds(&self.best, &run, self.service).into_iter().take(MAX_HOLDS);
+        self.offer_first(
+            holds.map(|hold| anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))),
+        );
     }
 
     /// Anchors the faults and the calls, or at least the faults.
     fn anchor(&mut self) {
-        let (run, mut tried) = (self.timeline(), Vec::new());
+        let run = self.timeline();
         let all = [Fit::Tight, Fit::Exact]
             .map(|fit| anchors::anchored(&self.best, &run, self.service, fit));
         let without_calls = |case| {
             anchors::keeping(case, |anchor| anchor.places.is_none() || anchor.is_for_fault())
         };
+
+        let mut tried = Vec::new();
         for case in all.iter().cloned().chain(all.iter().map(without_calls)) {
             if !tried.contains(&case) && self.offer(case.clone()) {
                 return;
@@ -125,7 +147,7 @@ impl Shrinker<'_> {
         for (_, fault) in faults::all(&self.best.nodes) {
             if anchors::find(&self.best, world::Origin::Fault(fault.id)).is_none() {
                 let variants = anchors::anchored_breaks(&self.best, fault.id, &self.timeline());
-                variants.into_iter().any(|case| self.offer(case));
+                self.offer_first(variants);
             }
         }
     }
@@ -136,15 +158,16 @@ impl Shrinker<'_> {
         let delayed: Vec<Anchor> = anchors::of(&self.best).filter(is_delayed).cloned().collect();
         for anchor in delayed {
             let case = self.best.clone();
-            let mut offer = |quarters: u32| {
+            let mut fails_at_quarters = |quarters: u32| {
                 let delay = anchor.delay.saturating_mul(quarters) / 4;
                 self.offer(anchors::replacing(&case, &anchor, Anchor { delay, ..anchor.clone() }))
             };
-            // If two delays fail, the one between them probably has room on both sides.
-            if offer(8) {
-                offer(6);
-            } else if offer(2) {
-                offer(3);
+            // If twice or half the delay fails too, the delay midway between that and the old one
+            // probably has room on both sides.
+            if fails_at_quarters(8) {
+                fails_at_quarters(6);
+            } else if fails_at_quarters(2) {
+                fails_at_quarters(3);
             }
         }
     }

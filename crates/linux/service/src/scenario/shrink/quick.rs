@@ -2,6 +2,10 @@
 //!
 //! It guesses from the failing run which calls and faults matter, halves what is left, and makes
 //! all cosmetic changes at once. Last, it tries to remove each part. `why` needs those same runs.
+//!
+//! A call is *cited* if the verdict names it. It is *related* if it is cited, or if a fault or a
+//! preemption counts from it. [Anchors](anchors) tie a case's parts to events, so that they keep
+//! their places when other parts are removed.
 
 use super::Shrinker;
 use crate::scenario::anchors::{self, Fit, Timeline};
@@ -13,7 +17,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place, Profile};
 
-/// Returns the ids of a case's faults, of either type.
+/// Halving stops at this many faults. A later step tries to remove each one.
+const FEW_FAULTS: usize = 1;
+/// Halving stops at this many unrelated calls.
+const FEW_CALLS: usize = 2;
+/// The shortest list from which halving also tries to remove quarters.
+const MIN_LEN_FOR_QUARTERS: usize = 6;
+
+/// Returns the ids of a case's faults, including the service faults of its machines.
 fn fault_ids(case: &ServiceCase) -> Vec<u32> {
     let own = faults::all(&case.nodes).into_iter().map(|(_, fault)| fault.id);
     case.faults.iter().map(|fault| fault.id).chain(own).collect()
@@ -30,7 +41,8 @@ fn keep_faults(case: &ServiceCase, keeps: impl Fn(u32) -> bool) -> ServiceCase {
 fn calm_machines(mut case: ServiceCase) -> ServiceCase {
     for choices in case.nodes.iter_mut().map(|node| &mut node.choices) {
         choices.stop_preempting();
-        (choices.buggify_seed, choices.evict) = (None, false);
+        choices.buggify_seed = None;
+        choices.evict = false;
     }
     case
 }
@@ -43,8 +55,10 @@ fn calm_network(case: ServiceCase) -> ServiceCase {
 /// Gives a case a constant latency, and instant syncs.
 fn plain(mut case: ServiceCase) -> ServiceCase {
     let latency = Duration::from_millis(1);
-    (case.sync, case.network.profile) = (Duration::ZERO, Profile::Datagram);
-    (case.network.fastest, case.network.slowest) = (latency, latency);
+    case.sync = Duration::ZERO;
+    case.network.profile = Profile::Datagram;
+    case.network.fastest = latency;
+    case.network.slowest = latency;
     case
 }
 
@@ -61,6 +75,10 @@ fn advance_faults(case: &ServiceCase) -> ServiceCase {
     case
 }
 
+fn call_id(origin: Origin) -> Option<u32> {
+    if let Origin::Call(id) = origin { Some(id) } else { None }
+}
+
 /// Returns the calls that the verdict cites, and those that faults and preemptions count from.
 fn related_calls(case: &ServiceCase, run: &Timeline) -> BTreeSet<u32> {
     let mut origins: Vec<Origin> = anchors::of(case).map(|anchor| anchor.since).collect();
@@ -70,16 +88,12 @@ fn related_calls(case: &ServiceCase, run: &Timeline) -> BTreeSet<u32> {
             Place::Effect { origin, .. } => *origin,
             Place::Message(address) => Some(address.origin),
             Place::At(_) => {
-                run.hits.get(id).and_then(|hit| run.latest_call(hit.0)).map(Origin::Call)
+                run.hits.get(id).and_then(|(at, _)| run.latest_call(*at)).map(Origin::Call)
             }
         });
     }
     let mut calls: BTreeSet<u32> = run.insight().cited.iter().copied().collect();
-    calls.extend(
-        origins
-            .into_iter()
-            .filter_map(|origin| if let Origin::Call(id) = origin { Some(id) } else { None }),
-    );
+    calls.extend(origins.into_iter().filter_map(call_id));
     for (_, fault) in faults::all(&case.nodes) {
         calls.extend(fault.since_call);
         calls.extend(run.hits.get(&fault.id).and_then(|(at, _)| run.latest_call(*at)));
@@ -90,33 +104,52 @@ fn related_calls(case: &ServiceCase, run: &Timeline) -> BTreeSet<u32> {
 }
 
 impl Shrinker<'_> {
+    /// Runs the whole quick pass.
     pub(super) fn shrink_quickly(&mut self) {
         if sweep::has(&self.best) {
-            // It has one fault or hold, which already has its anchor.
-            if self.service.options.requests.is_none() {
-                self.drop_unswept_calls();
-            }
-            self.minimize_losses();
-            self.minimize_repeats();
-            // A fault loses its anchor with its call.
-            if self.drop_each() && sweep::step_of(&self.best).is_none() {
-                self.anchor();
-                self.anchor_breaks();
-            }
-            return;
+            self.shrink_swept();
+        } else {
+            self.shrink_random();
         }
+    }
+
+    /// Shrinks a case from the sweep. It has one fault or hold, which already has its anchor.
+    fn shrink_swept(&mut self) {
+        if self.service.options.requests.is_none() {
+            self.drop_unswept_calls();
+        }
+        self.minimize_losses();
+        self.minimize_repeats();
+
+        // A fault loses its anchor with its call.
+        let has_shrunk = self.drop_each();
+        if has_shrunk && sweep::step_of(&self.best).is_none() {
+            self.anchor();
+            self.anchor_breaks();
+        }
+    }
+
+    /// Shrinks a random case.
+    fn shrink_random(&mut self) {
+        // A shared start comes first, because its snapshot speeds up all later runs.
         self.share_start();
-        let is_near = self.guess();
-        self.halve_faults(is_near);
-        if !is_near {
+
+        // Remove most calls and faults, many at a time.
+        let has_only_related = self.guess();
+        self.halve_faults(has_only_related);
+        if !has_only_related {
             let run = self.timeline();
-            self.offer(self.near(&self.anchored(&run, Fit::Syscalls), &run));
+            self.offer(self.keep_related(&self.anchored(&run, Fit::Syscalls), &run));
         }
         self.halve_calls();
+
+        // Remove the random choices and the settings that the rest does not need.
         self.calm_again();
         self.reset_settings();
         self.drop_io_errors();
         self.simplify_faults();
+
+        // Simplify the timing, and anchor what is left.
         if !self.make_plain() {
             self.anchor();
         }
@@ -124,29 +157,29 @@ impl Shrinker<'_> {
             self.anchor();
         }
         self.center_delays();
-        // A list of preemptions holds only for this exact run, so that has to wait.
         self.minimize_losses();
+
+        // Remove single parts. Each removal shifts the others, so they are anchored again.
         while self.drop_each() {
             self.anchor();
             // The removed part may have widened the time in which a fault causes the failure.
             self.center_delays();
         }
         self.anchor_breaks();
-        self.list_choices();
+        // A list of preemptions holds only for one exact run, so it comes last.
+        self.minimize_choices();
     }
 
     /// Removes most operations of a swept case, and keeps the anchors of the rest.
     fn drop_unswept_calls(&mut self) {
         let parts = anchors::of(&self.best).filter_map(|anchor| anchor.places);
         let mut kept = related_calls(&self.best, &self.timeline());
-        kept.extend(
-            parts.filter_map(|part| if let Origin::Call(id) = part { Some(id) } else { None }),
-        );
+        kept.extend(parts.filter_map(call_id));
         self.offer(self.keep_calls(&self.best, &kept));
         let list = |this: &Self, _: &Timeline| {
             this.best.calls.iter().map(|call| call.id).filter(|id| !kept.contains(id)).collect()
         };
-        self.halve(2, list, |this, _, ids| {
+        self.halve(FEW_CALLS, list, |this, _, ids| {
             this.keep_calls(&this.best, &kept.iter().chain(ids).copied().collect())
         });
     }
@@ -155,15 +188,17 @@ impl Shrinker<'_> {
         anchors::anchored(&self.best, run, self.service, fit)
     }
 
-    /// Removes all other calls. If a client only counts its calls, it can lose only the last ones.
+    /// Keeps only the calls with these ids. A client that only counts its calls can lose only its
+    /// last ones, so it also keeps those before them.
     fn keep_calls(&self, case: &ServiceCase, ids: &BTreeSet<u32>) -> ServiceCase {
-        let (mut case, mut busy) = (case.clone(), BTreeSet::new());
+        let mut case = case.clone();
+        let mut clients_with_later_call = BTreeSet::new();
         for index in (0..case.calls.len()).rev() {
             let call = &case.calls[index];
-            if ids.contains(&call.id)
-                || self.service.has_counted_calls() && busy.contains(&call.client)
-            {
-                busy.insert(call.client);
+            let is_needed_for_count =
+                self.service.has_counted_calls() && clients_with_later_call.contains(&call.client);
+            if ids.contains(&call.id) || is_needed_for_count {
+                clients_with_later_call.insert(call.client);
             } else {
                 drop_call(&mut case, index..index + 1);
             }
@@ -172,7 +207,7 @@ impl Shrinker<'_> {
     }
 
     /// Keeps the related calls, and the first one, which fills caches and opens connections.
-    fn near(&self, case: &ServiceCase, run: &Timeline) -> ServiceCase {
+    fn keep_related(&self, case: &ServiceCase, run: &Timeline) -> ServiceCase {
         let mut calls = related_calls(case, run);
         calls.extend(case.calls.first().map(|call| call.id));
         self.keep_calls(case, &calls)
@@ -187,19 +222,25 @@ impl Shrinker<'_> {
         // A client without a history reports the start of its first call only.
         let is_early = |id: &u32| run.began.get(id).is_none_or(|at| *at <= limit);
         let early = self.best.calls.iter().map(|call| call.id).filter(is_early).collect();
+
         let missed = (self.with.trace)(&self.best).record.missed;
         let has_struck = |id| {
             run.hits.get(&id).is_none_or(|(at, _)| *at <= limit)
                 && missed.iter().all(|call| call.id != id)
         };
+
         let cut = |case: &ServiceCase| self.keep_calls(&keep_faults(case, has_struck), &early);
-        let (unpaced, cut) = (cut(&self.best), cut(&self.anchored(&run, Fit::Syscalls)));
+        let unanchored = cut(&self.best);
+        let cut = cut(&self.anchored(&run, Fit::Syscalls));
         let calm = calm_machines(calm_network(cut.clone()));
-        if self.offer(self.near(&calm, &run)) {
+        if self.offer(self.keep_related(&calm, &run)) {
             return true;
         }
-        let fallbacks = [calm, calm_network(cut.clone()), calm_machines(cut.clone()), cut, unpaced];
-        fallbacks.into_iter().any(|case| self.offer(case));
+
+        // The boldest guess has failed, so try those that keep more of the case.
+        let fallbacks =
+            [calm, calm_network(cut.clone()), calm_machines(cut.clone()), cut, unanchored];
+        self.offer_first(fallbacks);
         self.list_packet_faults();
         self.hold_once();
         false
@@ -217,6 +258,7 @@ impl Shrinker<'_> {
 
     /// Replaces the random faults on packets by those that have happened.
     fn list_packet_faults(&mut self) {
+        // Anchors without an effect are dropped, because a new fault could reuse their ids.
         let mut case = calm_network(anchors::keeping(&self.best, |_| true));
         let used = fault_ids(&case);
         let free = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
@@ -232,6 +274,9 @@ impl Shrinker<'_> {
     }
 
     /// Keeps a half of a list, or else three quarters, for as long as the case still fails.
+    ///
+    /// `list` returns the ids of the parts that may be removed, the likeliest causes first.
+    /// `keeping` returns the best case with only some of those. This stops once `fewest` are left.
     fn halve(
         &mut self,
         fewest: usize,
@@ -244,21 +289,26 @@ impl Shrinker<'_> {
             if all.len() <= fewest {
                 return;
             }
-            let (half, quarter) = (all.len() / 2, all.len().div_ceil(4));
+
+            let half = all.len() / 2;
             let mut parts = vec![all[..half].to_vec(), all[half..].to_vec()];
-            for start in (0..all.len()).step_by(quarter).rev().filter(|_| all.len() >= 6) {
-                parts.push([&all[..start], all.get(start + quarter..).unwrap_or(&[])].concat());
+            if all.len() >= MIN_LEN_FOR_QUARTERS {
+                let quarter = all.len().div_ceil(4);
+                for start in (0..all.len()).step_by(quarter).rev() {
+                    parts.push([&all[..start], all.get(start + quarter..).unwrap_or(&[])].concat());
+                }
             }
-            if !parts.iter().any(|part| self.offer(keeping(self, &run, part)))
-                || list(self, &self.timeline()).len() >= all.len()
-            {
+
+            let still_fails = parts.iter().any(|part| self.offer(keeping(self, &run, part)));
+            // `keeping` may have kept more than it was asked to, so check for progress.
+            if !still_fails || list(self, &self.timeline()).len() >= all.len() {
                 return;
             }
         }
     }
 
-    /// With `is_near`, each fault takes its call with it.
-    fn halve_faults(&mut self, is_near: bool) {
+    /// Halves the faults. With `has_only_related`, the calls that only they needed go too.
+    fn halve_faults(&mut self, has_only_related: bool) {
         // The likeliest are those that hit an open call, and among them the latest.
         let list = |this: &Self, run: &Timeline| {
             let is_in_call = |at| run.latest_call(at).is_some_and(|call| run.is_open(call, at));
@@ -266,12 +316,14 @@ impl Shrinker<'_> {
             ids.sort_by_key(|id| Reverse(run.hits.get(id).map(|(at, _)| (is_in_call(*at), *at))));
             ids
         };
-        self.halve(1, list, |this, run, ids| {
+        self.halve(FEW_FAULTS, list, |this, run, ids| {
             let case = keep_faults(&this.best, |id| ids.contains(&id));
-            if is_near { this.near(&case, run) } else { case }
+            if has_only_related { this.keep_related(&case, run) } else { case }
         });
     }
 
+    /// Halves the unrelated calls. It prefers to keep the latest, unless clients only count their
+    /// calls and so can lose only those.
     fn halve_calls(&mut self) {
         let list = |this: &Self, run: &Timeline| {
             let related = related_calls(&this.best, run);
@@ -282,13 +334,14 @@ impl Shrinker<'_> {
             }
             ids
         };
-        self.halve(2, list, |this, run, ids| {
+        self.halve(FEW_CALLS, list, |this, run, ids| {
             let calls = related_calls(&this.best, run).into_iter().chain(ids.iter().copied());
             this.keep_calls(&this.anchored(run, Fit::Syscalls), &calls.collect())
         });
     }
 
-    /// Anchors the case, with a plain network and disk, and if possible with milder faults.
+    /// Anchors the case, with a plain network and disk, and if possible with milder faults. Returns
+    /// whether it still fails.
     fn make_plain(&mut self) -> bool {
         let run = self.timeline();
         let plain = plain(self.anchored(&run, Fit::Tight));
@@ -309,7 +362,8 @@ impl Shrinker<'_> {
     /// Tries the simplest forms of a failure, whose other parts may only line up its events: the
     /// last fault alone, or else the cited calls all at once. Returns whether the case has changed.
     fn isolate(&mut self) -> bool {
-        let (run, before) = (self.timeline(), self.best.clone());
+        let run = self.timeline();
+        let before = self.best.clone();
         let cited: BTreeSet<u32> = run.insight().cited.iter().copied().collect();
         if fault_ids(&before).is_empty() {
             let mut race =
@@ -334,7 +388,8 @@ impl Shrinker<'_> {
     fn drop_each(&mut self) -> bool {
         let before = self.best.clone();
         for index in (0..before.calls.len()).rev() {
-            let (mut case, calls) = (self.best.clone(), &self.best.calls);
+            let mut case = self.best.clone();
+            let calls = &self.best.calls;
             let is_last =
                 calls[index + 1..].iter().all(|later| later.client != calls[index].client);
             drop_call(&mut case, index..index + 1);
