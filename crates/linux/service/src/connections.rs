@@ -6,9 +6,15 @@ use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+/// A connection that no operation is using.
+struct Idle {
+    server: SocketAddr,
+    connection: Box<dyn Any>,
+}
+
 thread_local! {
-    /// The idle connections of this thread's client, with their servers.
-    static IDLE: RefCell<Vec<(SocketAddr, Box<dyn Any>)>> = const { RefCell::new(Vec::new()) };
+    /// The idle connections of this thread's client.
+    static IDLE: RefCell<Vec<Idle>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Returns client code for [`Trial::clients`](crate::Trial::clients) or
@@ -50,19 +56,22 @@ pub fn keep_connection<C: 'static, Op: 'static, Ret>(
                 },
             };
             let result = ask(&mut connection, op).await;
+
+            // After an unknown outcome, a late reply could be taken for that of the next operation.
             if !matches!(result, Err(Failure::Info(_))) {
-                IDLE.with_borrow_mut(|idle| idle.push((server, connection)));
+                IDLE.with_borrow_mut(|idle| idle.push(Idle { server, connection }));
             }
             result
         })
     }
 }
 
+/// Takes this client's idle connection to a server, if it has one of this type.
 fn take_idle<C: 'static>(server: SocketAddr) -> Option<Box<C>> {
     IDLE.with_borrow_mut(|idle| {
         let index =
-            idle.iter().position(|(to, connection)| *to == server && connection.is::<C>())?;
-        idle.remove(index).1.downcast().ok()
+            idle.iter().position(|kept| kept.server == server && kept.connection.is::<C>())?;
+        idle.remove(index).connection.downcast().ok()
     })
 }
 

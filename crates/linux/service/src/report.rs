@@ -12,7 +12,7 @@
 //! - `untested`: what a pass has not exercised
 //! - `warnings`: mistakes that may have weakened the test
 //! - `notes`: failures that may be the harness's doing
-//! - `json`: the same for programs
+//! - `json`: the report's evidence as JSON
 
 mod checked;
 mod failovers;

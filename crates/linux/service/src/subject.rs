@@ -1,24 +1,25 @@
 //! A service as the subject of a test: its search, with the evidence that a pass needs.
+//!
+//! [`Trials`] leaves most work to `explorer`, and adds two things. A search in which no case has
+//! failed holds only if it has checked enough, which `evidence::rules` decides. And a saved case is
+//! first fitted to the machines that the test has now. `summary` assembles the report.
 
-use crate::advice;
+mod summary;
+
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
-use crate::execution::{IS_OPTIMIZED, mask_signature};
+use crate::execution::mask_signature;
 use crate::narration;
 use crate::report;
-use crate::scenario::races::Coverage;
 use crate::scenario::solo_cases::OWN_KINDS;
-use crate::scenario::sweep::{Account, Size, Tallies};
+use crate::scenario::sweep::{Account, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::abandon::unless_abandoned;
 use explorer::campaign::Rank;
-use explorer::subject::{
-    Cases, Checked, Error, Export, OnEngine, RERUN_EVERY, SavedCase, Subject, Summary,
-};
-use explorer::verbosity::is_verbose;
+use explorer::subject::{Cases, Checked, Error, Export, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
-    Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
-    Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
+    Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Finding, Progress, Replay,
+    Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
 };
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -54,6 +55,7 @@ impl<'a> Trials<'a> {
         totals
     }
 
+    /// Combines a report and its evidence with the test's settings.
     fn campaign<'b>(&self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
         let Service { options, faults, groups, .. } = self.service;
         let anywhere = if self.service.has_only_tester() { OWN_KINDS } else { SHARED_KINDS };
@@ -77,12 +79,15 @@ impl<'a> Trials<'a> {
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
     fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
         let totals = &self.totals();
+
+        // `explorer` does not know the faults that only services have, so count them here.
         for kind in ServiceKind::ALL.iter().copied().filter(|kind| totals.has(&Fact::Drawn(*kind)))
         {
             let tally = report.faults.entry(kind.name()).or_default();
-            (tally.drawn, tally.effective) =
-                [Fact::Drawn(kind), Fact::Hit(kind)].map(|fact| totals.cases(&fact)).into();
+            tally.drawn = totals.cases(&Fact::Drawn(kind));
+            tally.effective = totals.cases(&Fact::Hit(kind));
         }
+
         if report.unknown > 0 {
             // Runs that were cut short explain any lack of evidence.
             report.vacuous.clear();
@@ -92,7 +97,8 @@ impl<'a> Trials<'a> {
             // If every operation has failed, the reason with their most common error comes first.
             // Ignored failures cut operations short, and are then the better explanation.
             let is_all_ignored = totals.cases(&Fact::Ignored) == report.cases;
-            let has_only_errors = matches!(report.operations, (1.., 0)) && !is_all_ignored;
+            let (begun, succeeded) = report.operations;
+            let has_only_errors = begun > 0 && succeeded == 0 && !is_all_ignored;
             let at = if has_only_errors { report.vacuous.len() } else { 0 };
             report.vacuous.splice(at..at, reasons);
         }
@@ -114,16 +120,9 @@ impl<'a> Trials<'a> {
         report
     }
 
+    /// Returns the sweep's own report on a campaign, if it has one.
     fn account(&self, report: &Report, totals: &Totals) -> Option<Account> {
         self.service.sweep.as_ref()?.account(self.service, &Tallies::new(report.cases, totals))
-    }
-
-    /// Says how much of the test's plan a campaign has passed, if that has run each of its cases.
-    fn plan_coverage(&self, report: &Report) -> Option<Coverage> {
-        let is_whole = report.findings.is_empty() && report.known.is_empty() && report.unknown == 0;
-        let plan = self.service.plan.as_ref().filter(|_| is_whole && !report.interrupted)?;
-        let planned = self.totals().cases(&Fact::Planned) as usize;
-        (report.cases > 1).then(|| plan.coverage(self.service, planned))
     }
 
     /// Returns a budget with the number of cases that the sweep wants for it.
@@ -134,6 +133,9 @@ impl<'a> Trials<'a> {
     }
 
     /// Fits a case to the test's machines. Of several ways, this prefers one that fails.
+    ///
+    /// The flag says whether one of the case's machines was renamed or removed. Returns `None` if
+    /// the case needs no change.
     fn fit(&self, case: &SavedCase) -> Option<(SavedCase, bool)> {
         let mut others = (1..).map_while(|skip| self.service.fit(case, skip));
         let fails = |replay: &Replay| replay.outcome.verdict.is_violated();
@@ -142,6 +144,7 @@ impl<'a> Trials<'a> {
         failing.or_else(|| self.service.fit(case, 0))
     }
 
+    /// Returns a saved case as it should run now: masked, and fitted if necessary.
     fn fitted(&self, case: &SavedCase) -> SavedCase {
         let case = self.masked(case);
         self.fit(&case).map_or(case, |(fitted, _)| fitted)
@@ -176,16 +179,18 @@ impl Subject for Trials<'_> {
         self.service.ledger.clear();
 
         // A plan takes long, so its first cases run before the rest of it exists.
-        let sweep = self.service.sweep.as_ref().filter(|_| budget.seeds == 0);
+        let sweep_chooses_length = budget.seeds == 0;
+        let sweep = if sweep_chooses_length { self.service.sweep.as_ref() } else { None };
         let planned_after = |done| sweep?.plan_beyond(self.service, done);
         let next_length = |report: &Report| {
             let has_stopped = report.interrupted
                 || report.broken.is_some()
                 || progress.stop.load(Ordering::Relaxed)
                 || report.findings.iter().any(|finding| budget.stops_at(&finding.anomaly));
-            let planned = (!has_stopped).then(|| planned_after(report.cases)).flatten();
-            planned
-                .or((budget.time.is_none() && needs_more_cases(report)).then_some(2 * report.cases))
+            if !has_stopped && let Some(planned) = planned_after(report.cases) {
+                return Some(planned);
+            }
+            (budget.time.is_none() && needs_more_cases(report)).then_some(2 * report.cases)
         };
 
         let first = planned_after(0).map(|seeds| Budget { seeds, ..budget.clone() });
@@ -213,7 +218,8 @@ impl Subject for Trials<'_> {
 
     fn merge(&self, budget: &Budget, shards: &[String]) -> Result<Report, String> {
         self.service.ledger.set_patterns(budget);
-        let (mut shares, mut entries) = (Vec::new(), Entries::new());
+        let mut shares = Vec::new();
+        let mut entries = Entries::new();
         for text in shards {
             let read = serde_json::from_str::<(Share, Entries)>(text);
             let (share, own) = read.map_err(|error| format!("not a shard's result: {error}"))?;
@@ -250,7 +256,11 @@ impl Subject for Trials<'_> {
 
     /// A limit on runs gives the same case on a busy machine, so the time is then only a backstop.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
-        self.service.shrink_runs().map_or(self.on.shrink_time(is_unexpected), |_| SHRINK_TIME)
+        if self.service.shrink_runs().is_some() {
+            SHRINK_TIME
+        } else {
+            self.on.shrink_time(is_unexpected)
+        }
     }
 
     fn has_slow_runs(&self) -> bool {
@@ -258,94 +268,7 @@ impl Subject for Trials<'_> {
     }
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
-        let totals = &self.totals();
-        let campaign = self.campaign(report, totals);
-        let mut lines =
-            Vec::from_iter(failure.and_then(|failure| report::note(failure, &campaign.options)));
-        if self.service.has_counted_calls()
-            && failure.is_some_and(|failure| failure.runs > 0 && failure.after.0 > 2)
-        {
-            lines.push(report::COUNTED_CALLS.to_owned());
-        }
-        let is_alone = self.service.has_only_tester();
-        // After a failure, it matters little what else the search has covered.
-        let shows_coverage = report.findings.is_empty() || is_verbose();
-        let tried = if is_alone { campaign.tried_alone() } else { campaign.tried() };
-        lines.extend(shows_coverage.then_some(tried));
-
-        // A single seed says nothing about the other writes.
-        let account = self.account(report, totals);
-        let table = account.iter().filter(|_| report.cases > 1 && shows_coverage);
-        lines.extend(table.flat_map(|account| account.lines.clone()));
-
-        let has_swept = totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
-        let sweep = self.service.sweep.as_ref().filter(|_| has_swept && account.is_none());
-        let sweep = sweep.map(|sweep| sweep.size(self.service));
-        let plan = self.plan_coverage(report);
-        if report.findings.is_empty() {
-            lines.extend(sweep.map(|size| campaign.swept(size)));
-            lines.extend(campaign.races(plan));
-            lines.extend(campaign.checked());
-            if self.service.shares_starts() && report.cases < RERUN_EVERY {
-                lines.push(format!(
-                    "  note     determinism was not checked: that takes {RERUN_EVERY} cases"
-                ));
-            }
-        }
-        if shows_coverage {
-            lines.extend(campaign.settings());
-            lines.extend(campaign.invariants());
-            lines.extend(campaign.coverage());
-        }
-        lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
-        if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
-            lines
-                .push(format!("  verified {runs} runs from snapshots, by running each again cold"));
-        }
-        let mut warnings = campaign.warnings();
-        warnings.extend(campaign.undeclared_settings());
-        warnings.extend(self.service.ledger.warning());
-        warnings.extend(self.service.sweep_warnings().filter(|_| report.findings.is_empty()));
-        lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
-        warnings.retain(|_| report.expected == Expected::Holds);
-        if report.findings.is_empty() && !is_alone {
-            lines.extend(campaign.untested());
-        }
-        lines.extend(campaign.untested_probes().filter(|_| report.findings.is_empty()));
-        let is_shown = |reason: &Reason| report.vacuous.contains(&reason.text);
-        let unchecked =
-            campaign.reasons().into_iter().filter(is_shown).find_map(|reason| reason.seed);
-        let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);
-        let mut gaps = self.service.gaps.clone();
-        gaps.extend(campaign.undelivered());
-        gaps.extend(campaign.unanswerable_links());
-        let mut evidence = campaign.json();
-        evidence["unreached"] = gaps.clone().into();
-        if let Some(Size { cases, seeds }) = sweep {
-            let struck = totals.cases(&Fact::Swept(true));
-            evidence["sweep"] =
-                serde_json::json!({ "cases": cases, "struck": struck, "seeds": seeds });
-        }
-        if let Some(races) = campaign.races_as_json(plan) {
-            evidence["races"] = races;
-        }
-        if let Some(account) = account {
-            evidence["journey"] = account.json;
-        }
-        // A program's own code takes most of its time.
-        let runs_closures =
-            !self.service.runs_programs && !self.service.options.client_kind.is_system();
-        Summary {
-            gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
-            lines,
-            limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
-            warnings,
-            build_advice: advice::on_build(IS_OPTIMIZED, report.elapsed).filter(|_| runs_closures),
-            unmatched: sweep.map(|size| campaign.unmatched_entries(size.cases)).unwrap_or_default(),
-            seed: seed.map(SeedToken::from),
-            first_run: self.service.first_run.failures.clone(),
-            evidence: Some(evidence),
-        }
+        self.summarize(report, failure)
     }
 }
 
@@ -364,13 +287,15 @@ impl Cases for Trials<'_> {
             return Ok(checked);
         }
 
-        let Some((fitted, has_lost)) = self.fit(case) else {
+        let Some((fitted, has_lost_machine)) = self.fit(case) else {
             return self.on.check(case, once, limit);
         };
         const CHANGE: &str = "the test's machines have changed since the case was saved";
         let mut checked = self.on.check(&fitted, once, limit)?;
         checked.replay.story.push(format!("  note     {CHANGE}"));
-        if has_lost && checked.replay.replayed == Replayed::Passes {
+
+        // The pass may be due to the missing machine, and so shows no fix.
+        if has_lost_machine && checked.replay.replayed == Replayed::Passes {
             checked.replay.replayed = Replayed::Drifted(CHANGE.to_owned());
         }
         Ok(checked)
@@ -401,11 +326,12 @@ impl Cases for Trials<'_> {
 
 /// Returns whether a short campaign is inconclusive only because no fault has taken effect yet.
 fn needs_more_cases(report: &Report) -> bool {
+    let (_, succeeded) = report.operations;
     (1..MIN_CASES_WITHOUT_EFFECT).contains(&report.cases)
         && report.findings.is_empty()
         && report.known.iter().all(|known| Rank::of(&known.anomaly) == Rank::Reply)
         && !report.vacuous.is_empty()
-        && report.operations.1 > 0
+        && succeeded > 0
         && report.unknown == 0
         && report.broken.is_none()
         && !report.interrupted

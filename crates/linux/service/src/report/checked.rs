@@ -48,7 +48,11 @@ impl Campaign<'_> {
     /// Returns the number of cases with each kind of check.
     pub(super) fn checks(&self) -> Vec<(&'static str, u64)> {
         let totals = self.totals;
-        let judged = self.options.requests.map_or("the history", |_| "the replies and the state");
+        let judged = if self.options.requests.is_some() {
+            "the replies and the state"
+        } else {
+            "the history"
+        };
         let mut checks = vec![
             ("the test's own result", totals.checked_by(|check| *check == Check::End)),
             ("responses", totals.checked_by(|check| *check == Check::Body)),

@@ -45,7 +45,7 @@ pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String
     }
 
     // A run names the user's own statics if they have changed. This note has no such evidence.
-    note_on_statics(failure).filter(|_| is_verbose())
+    if is_verbose() { note_on_statics(failure) } else { None }
 }
 
 /// Returns a note if several processes of closures have shared their statics.

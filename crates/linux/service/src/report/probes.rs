@@ -1,4 +1,8 @@
 //! The lines of a report about the settings that vary, and about invariants.
+//!
+//! A test may `vary` a setting of its system, and each case then draws one of its values. An
+//! invariant compares the *claims* that machines make, so it checks nothing in a case with only
+//! one.
 
 use super::not_exercised;
 use crate::evidence::rules::Campaign;
@@ -10,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl Campaign<'_> {
     /// Returns each value of a setting once, with the number of its cases.
-    fn counts<'a>(&self, Varied { name, values }: &'a Varied) -> Vec<(&'a str, u64)> {
+    fn value_counts<'a>(&self, Varied { name, values }: &'a Varied) -> Vec<(&'a str, u64)> {
         let mut seen = BTreeSet::new();
         let count = |value: &'a String| {
             let fact = Fact::Varied { name: name.clone(), value: value.clone() };
@@ -32,7 +36,7 @@ impl Campaign<'_> {
             (!counts.is_empty()).then(|| format!("  varied   (cases): {}", counts.join(", ")));
 
         variations.into_iter().chain(self.varied.iter().map(|setting| {
-            let counts = self.counts(setting).into_iter();
+            let counts = self.value_counts(setting).into_iter();
             let counts = Vec::from_iter(counts.map(|(value, cases)| format!("{value} in {cases}")));
             let text = one_line(&format!("{} (cases): {}", setting.name, counts.join(", ")));
             format!("  varied   {text}")
@@ -41,7 +45,7 @@ impl Campaign<'_> {
 
     pub(super) fn settings_json(&self) -> Value {
         let entry =
-            |setting: &Varied| (setting.name.clone(), Value::from_iter(self.counts(setting)));
+            |setting: &Varied| (setting.name.clone(), Value::from_iter(self.value_counts(setting)));
         self.varied.iter().map(entry).collect()
     }
 
@@ -63,8 +67,10 @@ impl Campaign<'_> {
         let mut compared = BTreeMap::new();
         for (fact, count) in &self.totals.facts {
             if let Fact::Invariant { name, is_compared } = fact {
-                *compared.entry(name.as_str()).or_default() +=
-                    u64::from(*is_compared) * count.cases;
+                let cases = compared.entry(name.as_str()).or_insert(0);
+                if *is_compared {
+                    *cases += count.cases;
+                }
             }
         }
         compared
@@ -82,7 +88,9 @@ impl Campaign<'_> {
     pub(crate) fn untested_probes(&self) -> impl Iterator<Item = String> {
         let mut untested = Vec::new();
         for setting in &self.varied {
-            for (value, _) in self.counts(setting).into_iter().filter(|(_, cases)| *cases == 0) {
+            for (value, _) in
+                self.value_counts(setting).into_iter().filter(|(_, cases)| *cases == 0)
+            {
                 untested.push(one_line(&format!("{} = {value}: no case had it", setting.name)));
             }
         }

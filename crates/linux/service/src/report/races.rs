@@ -1,4 +1,7 @@
 //! Says how far the search for races between system calls has come, and what it has left out.
+//!
+//! [`scenario::races`](crate::scenario::races) explains that search: its breakpoints, its single
+//! steps, and its plan of schedules.
 
 use super::not_exercised;
 use crate::evidence::Fact;
@@ -10,20 +13,32 @@ use explorer::story::plural;
 use serde_json::{Value, json};
 use world::FaultKind;
 
+/// What a campaign's breakpoints have seen.
+struct BreakpointTotals {
+    /// The number of cases that have passed any.
+    cases: u64,
+    /// The most different places of one case.
+    places: u32,
+}
+
 impl Campaign<'_> {
-    /// Returns how many cases have passed breakpoints, and the most places of one.
-    fn breakpoints(&self) -> Option<(u64, u32)> {
-        let seen = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
-            Fact::Breakpoints { places } => Some((count.cases, *places)),
-            _ => None,
-        });
-        seen.reduce(|(cases, most), (more, places)| (cases + more, most.max(places)))
+    /// Returns `None` if no case has passed a breakpoint.
+    fn breakpoints(&self) -> Option<BreakpointTotals> {
+        let mut totals = None;
+        for (fact, count) in &self.totals.facts {
+            if let Fact::Breakpoints { places } = fact {
+                let totals = totals.get_or_insert(BreakpointTotals { cases: 0, places: 0 });
+                totals.cases += count.cases;
+                totals.places = totals.places.max(*places);
+            }
+        }
+        totals
     }
 
     /// Returns the lines of a pass, given the progress of the test's plan.
     pub(crate) fn races(&self, plan: Option<Coverage>) -> Vec<String> {
         let mut lines = Vec::new();
-        if let Some((cases, places)) = self.breakpoints() {
+        if let Some(BreakpointTotals { cases, places }) = self.breakpoints() {
             let cases = plural(cases as usize, "case");
             let places = plural(places as usize, "place");
             let mut line = format!("  races    {cases} had breakpoints, at up to {places}");
@@ -50,9 +65,9 @@ impl Campaign<'_> {
         lines
     }
 
-    /// Returns the same for programs.
+    /// Returns what [`Self::races`] says, as JSON.
     pub(crate) fn races_as_json(&self, plan: Option<Coverage>) -> Option<Value> {
-        let (cases, places) = self.breakpoints()?;
+        let BreakpointTotals { cases, places } = self.breakpoints()?;
         let plan = plan.map(|Coverage { places, depth, schedules, deeper, is_partial }| {
             json!({
                 "meetings": places,
@@ -68,8 +83,8 @@ impl Campaign<'_> {
     /// Says so if a test should have had preemptions between instructions, and cannot.
     pub(super) fn stepping_gap(&self) -> Option<String> {
         let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
-        let gap = execution::stepping_gap().filter(|_| is_wanted)?;
-        Some(not_exercised(&format!("races between instructions: {gap}")))
+        let gap = execution::stepping_gap()?;
+        is_wanted.then(|| not_exercised(&format!("races between instructions: {gap}")))
     }
 
     /// Describes the races that no case can have met.

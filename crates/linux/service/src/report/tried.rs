@@ -102,7 +102,9 @@ impl Campaign<'_> {
                 lines.push(format!("  {title} (cases): {}", list.join(", ")));
             }
         }
-        lines.extend(self.cost_line().filter(|_| is_verbose()));
+        if is_verbose() {
+            lines.extend(self.cost_line());
+        }
         lines
     }
 

@@ -68,7 +68,7 @@ impl Campaign<'_> {
     /// Returns the line with the kinds of faults that the test could add.
     pub(super) fn unlisted_kinds_line(&self) -> Option<String> {
         // Requests are duplicated and repeated whatever `faults` lists.
-        let implied = self.options.requests.map_or(Faults::NONE, |_| REPEATS);
+        let implied = if self.options.requests.is_some() { REPEATS } else { Faults::NONE };
         let unlisted = ALL_KINDS.without(self.kinds.and(implied));
         if unlisted.is_empty() || self.options.client_kind == ClientKind::Maelstrom {
             return None;

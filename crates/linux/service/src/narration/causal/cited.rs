@@ -61,7 +61,11 @@ impl Chooser<'_> {
                 continue;
             }
 
-            if exchange.intent == Intent::Session { &mut logins } else { &mut requests }.push(line);
+            if exchange.intent == Intent::Session {
+                logins.push(line);
+            } else {
+                requests.push(line);
+            }
         }
 
         // A login matters only if the operation has got no further.

@@ -108,7 +108,8 @@ impl Chooser<'_> {
             if self.placed[last].is_none() {
                 self.promote([last], Reason::Context);
             }
-            self.add_surroundings(last, self.lines[last].node, true);
+            let hits_disk = true;
+            self.add_surroundings(last, self.lines[last].node, hits_disk);
         }
     }
 
@@ -132,7 +133,11 @@ impl Chooser<'_> {
             }
             let is_own = event.peer.is_some_and(|peer| peer == client || event.node == client);
             if is_own && self.placed[line].is_none() {
-                if is_message(event) { &mut messages } else { &mut faults }.push(line);
+                if is_message(event) {
+                    messages.push(line);
+                } else {
+                    faults.push(line);
+                }
             }
         }
 

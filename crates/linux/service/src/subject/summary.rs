@@ -1,0 +1,199 @@
+//! Assembles the summary of a campaign from the parts that [`report`] formats.
+//!
+//! The lines come in this order: notes on a failure, what the search has tried and checked, the
+//! warnings, and what it has not tested. After a failure, most of those are left out.
+
+use super::Trials;
+use crate::advice;
+use crate::evidence::Fact;
+use crate::evidence::rules::{Campaign, Reason};
+use crate::execution::IS_OPTIMIZED;
+use crate::report;
+use crate::scenario::races::Coverage;
+use crate::scenario::sweep::{Account, Size};
+use explorer::subject::{RERUN_EVERY, Summary};
+use explorer::verbosity::is_verbose;
+use explorer::{Counterexample, Expected, Report, Scenario as _, SeedToken};
+use serde_json::{Value, json};
+use std::sync::atomic::Ordering;
+use world::Seed;
+
+/// A shrunk case with at most this many calls needs no note on how to shrink it further.
+const FEW_CALLS: usize = 2;
+
+/// What a campaign has run of the cases that are planned instead of random.
+struct Planned {
+    /// The sweep's own report, which only a journey has.
+    account: Option<Account>,
+    /// The size of any other sweep, if one of its cases has run.
+    sweep: Option<Size>,
+    /// How many of a short test's schedules have run.
+    schedules: Option<Coverage>,
+}
+
+impl Trials<'_> {
+    /// Returns the summary of a campaign, given the `failure` that its report shows.
+    pub(super) fn summarize(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
+        let service = self.service;
+        let totals = self.totals();
+        let campaign = self.campaign(report, &totals);
+        let planned = self.planned(&campaign);
+        let is_alone = service.has_only_tester();
+
+        let mut lines = Vec::new();
+        if let Some(failure) = failure {
+            lines.extend(self.notes_on(failure));
+        }
+        lines.extend(self.search_lines(&campaign, &planned));
+
+        let warnings = self.warnings(&campaign);
+        lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
+
+        if report.findings.is_empty() {
+            if !is_alone {
+                lines.extend(campaign.untested());
+            }
+            lines.extend(campaign.untested_probes());
+        }
+
+        let mut gaps = service.gaps.clone();
+        gaps.extend(campaign.undelivered());
+        gaps.extend(campaign.unanswerable_links());
+
+        // A program's own code takes most of its time, so optimizing the harness would not help.
+        let runs_closures = !service.runs_programs && !service.options.client_kind.is_system();
+        let build_advice =
+            if runs_closures { advice::on_build(IS_OPTIMIZED, report.elapsed) } else { None };
+
+        Summary {
+            gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
+            lines,
+            limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
+            warnings: if report.expected == Expected::Holds { warnings } else { Vec::new() },
+            build_advice,
+            unmatched: planned
+                .sweep
+                .map(|size| campaign.unmatched_entries(size.cases))
+                .unwrap_or_default(),
+            seed: undecided_seed(&campaign).map(SeedToken::from),
+            first_run: service.first_run.failures.clone(),
+            evidence: Some(evidence_json(&campaign, planned, gaps)),
+        }
+    }
+
+    fn planned(&self, campaign: &Campaign<'_>) -> Planned {
+        let account = self.account(campaign.report, campaign.totals);
+        let has_swept = campaign.totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
+        let sweep = match &self.service.sweep {
+            Some(sweep) if has_swept && account.is_none() => Some(sweep.size(self.service)),
+            _ => None,
+        };
+        Planned { account, sweep, schedules: self.plan_coverage(campaign.report) }
+    }
+
+    /// Says how much of the test's plan a campaign has passed, if each of its cases has passed.
+    fn plan_coverage(&self, report: &Report) -> Option<Coverage> {
+        let plan = self.service.plan.as_ref()?;
+        let is_whole = report.findings.is_empty() && report.known.is_empty() && report.unknown == 0;
+        if !is_whole || report.interrupted || report.cases <= 1 {
+            return None;
+        }
+
+        let done = self.totals().cases(&Fact::Planned) as usize;
+        Some(plan.coverage(self.service, done))
+    }
+
+    /// Returns the notes on a failure that may be an artifact, or that could be shrunk further.
+    fn notes_on(&self, failure: &Counterexample) -> Vec<String> {
+        let mut notes = Vec::from_iter(report::note(failure, &self.service.options));
+
+        let (calls, _faults) = failure.after;
+        let was_shrunk = failure.runs > 0;
+        if self.service.has_counted_calls() && was_shrunk && calls > FEW_CALLS {
+            notes.push(report::COUNTED_CALLS.to_owned());
+        }
+        notes
+    }
+
+    /// Returns the lines that say what the search has tried and checked.
+    fn search_lines(&self, campaign: &Campaign<'_>, planned: &Planned) -> Vec<String> {
+        let report = campaign.report;
+        // After a failure, it matters little what else the search has covered.
+        let shows_coverage = report.findings.is_empty() || is_verbose();
+
+        let mut lines = Vec::new();
+        if shows_coverage {
+            let is_alone = self.service.has_only_tester();
+            lines.push(if is_alone { campaign.tried_alone() } else { campaign.tried() });
+            // A single seed says nothing about a journey's other writes.
+            if report.cases > 1
+                && let Some(account) = &planned.account
+            {
+                lines.extend_from_slice(&account.lines);
+            }
+        }
+
+        if report.findings.is_empty() {
+            lines.extend(planned.sweep.map(|size| campaign.swept(size)));
+            lines.extend(campaign.races(planned.schedules));
+            lines.extend(campaign.checked());
+            if self.service.shares_starts() && report.cases < RERUN_EVERY {
+                lines.push(format!(
+                    "  note     determinism was not checked: that takes {RERUN_EVERY} cases"
+                ));
+            }
+        }
+
+        if shows_coverage {
+            lines.extend(campaign.settings());
+            lines.extend(campaign.invariants());
+            lines.extend(campaign.coverage());
+        }
+
+        lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
+        if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
+            lines
+                .push(format!("  verified {runs} runs from snapshots, by running each again cold"));
+        }
+        lines
+    }
+
+    fn warnings(&self, campaign: &Campaign<'_>) -> Vec<String> {
+        let mut warnings = campaign.warnings();
+        warnings.extend(campaign.undeclared_settings());
+        warnings.extend(self.service.ledger.warning());
+        if campaign.report.findings.is_empty() {
+            warnings.extend(self.service.sweep_warnings());
+        }
+        warnings
+    }
+}
+
+/// Returns the seed of a case without a verdict, or else of one that shows why the campaign has
+/// checked too little.
+fn undecided_seed(campaign: &Campaign<'_>) -> Option<Seed> {
+    if let Some(count) = campaign.totals.facts.get(&Fact::Undecided) {
+        return Some(count.seed);
+    }
+
+    let is_shown = |reason: &Reason| campaign.report.vacuous.contains(&reason.text);
+    campaign.reasons().into_iter().filter(is_shown).find_map(|reason| reason.seed)
+}
+
+/// Returns the object `evidence` of the report in JSON. `gaps` says what no fault has reached.
+fn evidence_json(campaign: &Campaign<'_>, planned: Planned, gaps: Vec<String>) -> Value {
+    let mut evidence = campaign.json();
+    evidence["unreached"] = gaps.into();
+
+    if let Some(Size { cases, seeds }) = planned.sweep {
+        let struck = campaign.totals.cases(&Fact::Swept(true));
+        evidence["sweep"] = json!({ "cases": cases, "struck": struck, "seeds": seeds });
+    }
+    if let Some(races) = campaign.races_as_json(planned.schedules) {
+        evidence["races"] = races;
+    }
+    if let Some(account) = planned.account {
+        evidence["journey"] = account.json;
+    }
+    evidence
+}
