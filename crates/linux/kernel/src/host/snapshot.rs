@@ -5,6 +5,9 @@
 //! copies every memory file, orders each program's loader to fork, and maps the copies in place of
 //! the originals. It then restarts every real thread from the signal frame in which it was parked.
 //! A fork dies with its parent, and its programs with their pipe to it.
+//!
+//! A *gate* is the semaphore at which a thread waits for its turn, and the *carrier* is the one
+//! real thread that runs all [`fibers`]. A file's *mirror* is the real memory file behind its maps.
 
 use super::fibers;
 use super::parked::{self, Parked};
@@ -13,7 +16,7 @@ use super::simulation::stay_on_this_core;
 use super::threads::{Locked, RUNNING, SIMULATION};
 use crate::id::{Ino, ThreadId};
 use crate::os::areas::available_memory;
-use crate::os::child::Frozen;
+use crate::os::child::{Frozen, MemoryUse};
 use crate::os::raw;
 use crate::scheduler::Status;
 use std::io;
@@ -31,15 +34,31 @@ const STALE_MAP: &str = "a file changes while it has a private map of it";
 /// The memory of the snapshots from which this process descends.
 static INHERITED: AtomicU64 = AtomicU64::new(0);
 
-/// A simulation in which no thread runs. It goes on when the handler that has got this returns.
+/// A simulation in which no thread runs. It goes on when the snapshot's handler returns.
 pub struct Paused {
     /// The thread that has made the offer.
     thread: ThreadId,
+    /// Set by [`Paused::prepare`].
     frozen: Option<Frozen>,
-    /// The files behind [`Frozen::pinned`], each with its process.
-    pinned: Vec<(Ino, String)>,
-    parked: Vec<(ThreadId, Parked)>,
+    /// The simulated files behind [`Frozen::pinned`].
+    pinned: Vec<PinnedFile>,
+    /// The real threads that each fork starts again. It is empty until the first fork.
+    parked: Vec<ParkedThread>,
+    /// The real time that the simulation gets when it goes on, if the handler has set it.
     deadline: Option<Duration>,
+}
+
+/// A file that must not change in a fork, because a private map would keep showing its old bytes.
+struct PinnedFile {
+    inode: Ino,
+    /// The name of the process that has the map.
+    process: String,
+}
+
+struct ParkedThread {
+    /// The simulated thread that it runs.
+    thread: ThreadId,
+    real: Parked,
 }
 
 /// The result of [`Paused::fork`].
@@ -98,16 +117,21 @@ impl Paused {
         }
         let Some(processes) = Locked::new().kernel.real_threads() else { return Ok(false) };
         let frozen = Frozen::new(processes)?;
-        // A fork may come to need as much again.
+
+        // A fork may come to need as much memory again.
         if INHERITED.load(Ordering::Relaxed) + frozen.size > MEMORY_LIMIT
             || available_memory().is_some_and(|available| available < 2 * frozen.size)
         {
-            let (size, (most, name)) = (frozen.size >> 20, &frozen.largest);
+            let size = frozen.size >> 20;
+            let MemoryUse { name, bytes } = &frozen.largest;
             return Err(io::Error::other(format!(
                 "{size} MiB exceed the limit on their memory; {name} has {} MiB",
-                most >> 20
+                bytes >> 20
             )));
         }
+
+        // A fork notices when a system call changes a pinned file, but not when a store to a shared
+        // map does. So such a file rules the snapshot out.
         let fs = &mut Locked::new().kernel.fs;
         for inode in fs.maps.inodes() {
             let Ok(file) = fs[inode].file() else { continue };
@@ -116,7 +140,7 @@ impl Paused {
                 if file.expects_stores() {
                     return Err(io::Error::other(format!("{name}: {STALE_MAP}")));
                 }
-                self.pinned.push((inode, name.clone()));
+                self.pinned.push(PinnedFile { inode, process: name.clone() });
             }
         }
         self.frozen = Some(frozen);
@@ -152,6 +176,8 @@ impl Paused {
         }
     }
 
+    /// Forks this process, which is frozen first if this is its first fork. The child completes
+    /// itself, and the parent waits for the child to end.
     fn try_fork(&mut self) -> io::Result<Forked> {
         if self.parked.is_empty() {
             self.freeze()?;
@@ -168,7 +194,8 @@ impl Paused {
                 Some(0) => Forked::Done(false),
                 Some(MORE) => Forked::Done(true),
                 Some(STALE) => {
-                    let names: node::Set<_> = self.pinned.iter().map(|(_, name)| &**name).collect();
+                    let names: node::Set<_> =
+                        self.pinned.iter().map(|file| &*file.process).collect();
                     // The process ends after a failure, so this leaks only once.
                     Forked::Failed(
                         format!("{}: {STALE_MAP}", Vec::from_iter(names).join(" or ")).leak(),
@@ -179,53 +206,67 @@ impl Paused {
         }
     }
 
+    /// Stops the programs and the real threads of this process for good.
     fn freeze(&mut self) -> io::Result<()> {
-        let (frozen, simulation) = (self.frozen.as_ref().expect("it is prepared"), Locked::new());
+        let frozen = self.frozen.as_ref().expect("it is prepared");
+        let simulation = Locked::new();
         frozen.seal()?;
         INHERITED.fetch_add(frozen.size, Ordering::Relaxed);
+
+        // Suspended fibers are only memory, which a fork copies.
         if fibers::are_on() {
             let carrier = Parked::new(RUNNING.load(Ordering::Relaxed), Some(simulation.first))?;
-            self.parked.push((self.thread, carrier));
+            self.parked.push(ParkedThread { thread: self.thread, real: carrier });
             return Ok(());
         }
 
         let threads = simulation.kernel.scheduler.threads.iter().zip(&simulation.threads);
         for (index, (thread, real)) in threads.enumerate() {
-            // A thread that is exiting picks its successor first, and can make an offer then.
             let is_alive = matches!(thread.status, Status::Runnable | Status::Blocked);
+            // A thread records its id only in its first turn, and a program's thread has none.
             let id = if real.id == 0 { thread.host_id } else { real.id };
-            if id != 0 && is_alive || index == self.thread {
-                self.parked.push((index, Parked::new(id, None)?));
+            // A thread that is exiting picks its successor first, and can make an offer then.
+            if (id != 0 && is_alive) || index == self.thread {
+                self.parked.push(ParkedThread { thread: index, real: Parked::new(id, None)? });
             }
         }
         Ok(())
     }
 
+    /// Completes a new fork of the process `parent`: its programs, its memory and its threads.
     fn thaw(&mut self, parent: u32) -> io::Result<()> {
         // SAFETY: this only requests a signal for when the parent dies.
         unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+        // The parent may have died before that request.
         if std::os::unix::process::parent_id() != parent {
             Self::abort();
         }
+
+        // Switches are cheapest on one core. The new threads inherit it and the programs are moved
+        // to it, so this thread keeps it only until they have all started.
         let all_cores = cores();
         stay_on_this_core();
         // SAFETY: this is the only thread of a new fork. After an error, `fork` ends the process.
         unsafe { self.frozen.as_ref().expect("it is prepared").thaw(&cores()) }?;
+
         let mut simulation = Locked::new();
-        for (inode, _) in &self.pinned {
+        for PinnedFile { inode, .. } in &self.pinned {
             if let Ok(file) = simulation.kernel.fs[*inode].file() {
                 file.pin_mirror(|| Self::exit_with(STALE));
             }
         }
-        // A fiber's id only says that it has started.
+
+        // Real ids name the parent's threads. A fiber keeps its id, which only says that it has
+        // started.
         if !fibers::are_on() {
             simulation.threads.iter_mut().for_each(|thread| thread.id = 0);
         }
-        for (index, parked) in &self.parked {
+        for ParkedThread { thread, real } in &self.parked {
             // SAFETY: this is a new fork, and each thread is listed once.
-            simulation.threads[*index].id = unsafe { parked.revive() }?;
+            simulation.threads[*thread].id = unsafe { real.revive() }?;
         }
         RUNNING.store(simulation.threads[self.thread].id, Ordering::Relaxed);
+
         // SAFETY: the call only reads the set. Failure is harmless.
         unsafe { libc::sched_setaffinity(0, size_of_val(&all_cores), &raw const all_cores) };
         Ok(())
@@ -235,12 +276,13 @@ impl Paused {
     pub fn exit(&mut self, has_more: bool) -> ! {
         self.frozen = None;
         drop(SIMULATION.lock().unwrap_or_else(PoisonError::into_inner).take());
+        // No child has the id 0, so this reaps them all.
         reap_until(0);
         // SAFETY: `_exit` has no preconditions.
         unsafe { libc::_exit(if has_more { MORE } else { 0 }) }
     }
 
-    /// Ends this process, and leaves its programs to their lifelines.
+    /// Ends this process, whose programs are then killed because their pipe to it closes.
     fn abort() -> ! {
         Self::exit_with(MORE)
     }

@@ -1,4 +1,5 @@
-//! The memory maps of real processes, as `/proc` lists them.
+//! Reads from `/proc` what a snapshot must know about real memory: each process's maps, and how
+//! much memory is left.
 
 use super::files::MemoryFile;
 use std::io;
@@ -10,11 +11,26 @@ pub(crate) struct Area {
     pub(crate) addresses: Range<usize>,
     pub(crate) protection: i32,
     pub(crate) sharing: Sharing,
-    /// Its `MADV_DONTFORK` and `MADV_WIPEONFORK`, each with the advice that undoes it.
-    pub(crate) fork_advice: Vec<(i32, i32)>,
+    pub(crate) fork_advice: Vec<ForkAdvice>,
     /// The size of the pages that the process has written, in bytes.
     pub(crate) anonymous: u64,
 }
+
+/// An advice of `madvise` that keeps a map, or its contents, from a fork.
+#[derive(Clone, Copy)]
+pub(crate) struct ForkAdvice {
+    /// Its name among the `VmFlags` of `smaps`.
+    flag: &'static str,
+    /// The argument of `madvise` that gives it.
+    pub(crate) give: i32,
+    /// The argument that undoes it.
+    pub(crate) undo: i32,
+}
+
+const FORK_ADVICE: [ForkAdvice; 2] = [
+    ForkAdvice { flag: "dc", give: libc::MADV_DONTFORK, undo: libc::MADV_DOFORK },
+    ForkAdvice { flag: "wf", give: libc::MADV_WIPEONFORK, undo: libc::MADV_KEEPONFORK },
+];
 
 /// What a map shares with a fork of its process.
 #[derive(Default, PartialEq)]
@@ -31,20 +47,18 @@ pub(crate) enum Sharing {
 
 /// Lists the maps of a thread's process.
 pub(crate) fn areas(thread: usize) -> io::Result<Vec<Area>> {
-    const ADVICE: [(&str, (i32, i32)); 2] = [
-        ("dc", (libc::MADV_DONTFORK, libc::MADV_DOFORK)),
-        ("wf", (libc::MADV_WIPEONFORK, libc::MADV_KEEPONFORK)),
-    ];
     let bytes = std::fs::read(format!("/proc/{thread}/smaps"))?;
     let mut areas: Vec<Area> = Vec::new();
+
+    // Each map has a line that starts with its address, and then fields such as `Size: 4 kB`.
     for line in String::from_utf8_lossy(&bytes).lines() {
         if line.starts_with(|c: char| !c.is_ascii_uppercase()) {
             areas.push(parse(line).ok_or(io::ErrorKind::InvalidData)?);
         } else if let Some((area, size)) = areas.last_mut().zip(line.strip_prefix("Anonymous:")) {
             area.anonymous = kilobytes(size).unwrap_or(0);
         } else if let Some((area, flags)) = areas.last_mut().zip(line.strip_prefix("VmFlags:")) {
-            let set = ADVICE.iter().filter(|(name, _)| flags.split(' ').any(|flag| flag == *name));
-            area.fork_advice = set.map(|(_, advice)| *advice).collect();
+            let is_set = |advice: &ForkAdvice| flags.split(' ').any(|flag| flag == advice.flag);
+            area.fork_advice = FORK_ADVICE.into_iter().filter(is_set).collect();
         }
     }
     Ok(areas)
@@ -55,16 +69,19 @@ fn parse(line: &str) -> Option<Area> {
     let hex = |text| usize::from_str_radix(text, 16).ok();
     let mut words = line.splitn(6, ' ');
     let [addresses, mode, offset, _device, inode] = [(); 5].map(|()| words.next().unwrap_or(""));
-    let ((start, end), path) = (addresses.split_once('-')?, words.next().unwrap_or("").trim());
+    let (start, end) = addresses.split_once('-')?;
+    let path = words.next().unwrap_or("").trim();
+
     let rights = [('r', libc::PROT_READ), ('w', libc::PROT_WRITE), ('x', libc::PROT_EXEC)];
     let protection =
-        rights.iter().filter(|right| mode.contains(right.0)).map(|right| right.1).sum();
+        rights.iter().filter(|(letter, _)| mode.contains(*letter)).map(|(_, bit)| *bit).sum();
+
     let sharing = match path {
         MemoryFile::PATH => {
             let (inode, offset) = (inode.parse().ok()?, hex(offset)? as u64);
             Sharing::Memory { inode, offset, is_shared: mode.contains('s') }
         }
-        // All forks are meant to share that, and it changes no run.
+        // All forks are meant to share the cache of scanned binaries, and it changes no run.
         _ if hex(start) == super::code::cache_address() => Sharing::Private,
         _ if !mode.contains('s') => Sharing::Private,
         // A simulation never writes to a file of the host.
@@ -79,19 +96,34 @@ pub(crate) fn available_memory() -> Option<u64> {
     available(|path| std::fs::read_to_string(path).ok())
 }
 
+/// Where one version of cgroups reports a container's memory, relative to `/sys/fs/cgroup`.
+struct Cgroup {
+    limit_file: &'static str,
+    statistics_file: &'static str,
+    /// The statistics of the memory that cannot be reclaimed.
+    used: [&'static str; 2],
+}
+
+/// Versions 2 and 1.
+const CGROUPS: [Cgroup; 2] = [
+    Cgroup { limit_file: "memory.max", statistics_file: "memory.stat", used: ["anon ", "shmem "] },
+    Cgroup {
+        limit_file: "memory/memory.limit_in_bytes",
+        statistics_file: "memory/memory.stat",
+        used: ["total_rss ", "total_shmem "],
+    },
+];
+
+/// Computes [`available_memory`] from the files that `read` returns.
 fn available(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
-    /// For each version of cgroups: the limit, the statistics, and those that cannot be reclaimed.
-    const CGROUPS: [(&str, &str, [&str; 2]); 2] = [
-        ("memory.max", "memory.stat", ["anon ", "shmem "]),
-        ("memory/memory.limit_in_bytes", "memory/memory.stat", ["total_rss ", "total_shmem "]),
-    ];
     let field =
         |text: &str, name| Some(text.lines().find_map(|line| line.strip_prefix(name))?.into());
     let number = |text: String| text.trim().parse::<u64>().ok();
-    let container = CGROUPS.iter().find_map(|(limit, statistics, names)| {
-        let limit = number(read(&format!("/sys/fs/cgroup/{limit}"))?)?;
-        let statistics = read(&format!("/sys/fs/cgroup/{statistics}")).unwrap_or_default();
-        let used = names.iter().filter_map(|name| number(field(&statistics, *name)?));
+
+    let container = CGROUPS.iter().find_map(|Cgroup { limit_file, statistics_file, used }| {
+        let limit = number(read(&format!("/sys/fs/cgroup/{limit_file}"))?)?;
+        let statistics = read(&format!("/sys/fs/cgroup/{statistics_file}")).unwrap_or_default();
+        let used = used.iter().filter_map(|name| number(field(&statistics, *name)?));
         Some(limit.saturating_sub(used.sum()))
     });
     let host = read("/proc/meminfo").and_then(|text| kilobytes(&field(&text, "MemAvailable:")?));

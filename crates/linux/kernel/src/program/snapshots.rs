@@ -3,9 +3,8 @@
 use super::{Pending, Process};
 use crate::id::{Id, ThreadId};
 use crate::memory::{Addr, Memory};
-use crate::os::child;
+use crate::os::child::LiveProcess;
 use crate::state::Kernel;
-use std::sync::Arc;
 
 /// The number of calls that take about as long as forking a simulation, and as forking a process.
 const CALLS_PER_SNAPSHOT: usize = 100;
@@ -36,7 +35,7 @@ impl Kernel {
 
     /// Returns a description and the real threads of each live process, or `None` if two processes
     /// share their whole memory, as after `vfork`.
-    pub(crate) fn real_threads(&self) -> Option<Vec<(String, Vec<Arc<child::Thread>>)>> {
+    pub(crate) fn real_threads(&self) -> Option<Vec<LiveProcess>> {
         let live =
             || self.programs.processes.values().filter(|process| !process.threads.is_empty());
         let is_alone = |id| live().filter(|other| other.space.id == id).count() == 1;
@@ -44,9 +43,18 @@ impl Kernel {
         let describe = |process: &Process| {
             let executable = String::from_utf8_lossy(&process.image.executable);
             let name = format!("{executable} on {}", self.machines[process.machine.0].name);
-            Some((name, process.threads.iter().map(real).collect::<Option<_>>()?))
+            let threads = process.threads.iter().map(real).collect::<Option<_>>()?;
+            Some(LiveProcess { name, threads })
         };
-        live().map(|process| describe(process).filter(|_| is_alone(process.space.id))).collect()
+        let mut processes = Vec::new();
+        for process in live() {
+            let described = describe(process)?;
+            if !is_alone(process.space.id) {
+                return None;
+            }
+            processes.push(described);
+        }
+        Some(processes)
     }
 
     /// Pauses a gated machine if a call may reach another machine. Returns whether it has.

@@ -1,5 +1,9 @@
 //! The real processes in which programs run. Each starts as the loader, and follows our orders.
 //!
+//! An *order* is a request to one thread, such as to make a real system call or to resume the
+//! program. It passes through the thread's *slot* in shared memory, as [`protocol`] describes. A
+//! resumed thread runs until it *traps*: its next system call or fault returns it to the loader.
+//!
 //! A program can overwrite the memory that it shares with us. So we access that memory only through
 //! atomics, and use nothing in it as an index or as an address in this process.
 
@@ -16,7 +20,7 @@ pub(crate) mod protocol;
 mod stretch;
 
 pub(crate) use cpu::*;
-pub(crate) use frozen::Frozen;
+pub(crate) use frozen::{Frozen, LiveProcess, MemoryUse};
 pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
 pub(crate) use stretch::Stretch;
 
@@ -72,6 +76,17 @@ pub fn programs_are_supported() -> Result<(), &'static str> {
     }
 }
 
+/// Returns the loader as a file that can be executed. All programs use the same one.
+fn loader_file() -> io::Result<&'static MemoryFile> {
+    static EXECUTABLE: OnceLock<MemoryFile> = OnceLock::new();
+    if let Some(file) = EXECUTABLE.get() {
+        return Ok(file);
+    }
+    let file = MemoryFile::new()?;
+    file.write(0, LOADER);
+    Ok(EXECUTABLE.get_or_init(|| file))
+}
+
 /// A program's real process and its forks, which all share one memory region with our process.
 struct Family {
     /// The address of the shared memory.
@@ -86,8 +101,27 @@ struct Family {
 }
 
 impl Family {
+    /// Maps `memory`, and gives its first slot to the main thread of a loader that will start.
+    fn new(memory: MemoryFile, lifeline: PipeWriter) -> io::Result<Self> {
+        let len = size_of::<Shared>();
+        let fd = memory.as_fd().as_raw_fd();
+        memory.set_len(len as u64);
+        let protection = libc::PROT_READ | libc::PROT_WRITE;
+        // SAFETY: without `MAP_FIXED`, no existing memory is affected.
+        let shared = unsafe { libc::mmap(null_mut(), len, protection, libc::MAP_SHARED, fd, 0) };
+        if shared == libc::MAP_FAILED {
+            return Err(io::Error::last_os_error());
+        }
+
+        let used = Mutex::new((0..SLOTS).map(|slot| slot == 0).collect());
+        let family = Self { shared: shared.expose_provenance(), memory, used, _lifeline: lifeline };
+        family.shared().uses_filter.store(u32::from(!raw::has_user_dispatch()), Relaxed);
+        family.shared().slots[0].turn.store(PROGRAM, Release);
+        Ok(family)
+    }
+
     fn shared(&self) -> &Shared {
-        // SAFETY: `launch` has mapped this many bytes there, and only `drop` unmaps them. The type
+        // SAFETY: `new` has mapped this many bytes there, and only `drop` unmaps them. The type
         // consists of atomics, for which all bit patterns are valid.
         unsafe { &*std::ptr::with_exposed_provenance(self.shared) }
     }
@@ -137,7 +171,7 @@ pub(crate) struct Trap {
 }
 
 impl Trap {
-    /// Returns whether it is a system call, which either of the two ways may have trapped.
+    /// Returns whether it is a system call, trapped by seccomp or by Syscall User Dispatch.
     pub(crate) fn is_call(&self) -> bool {
         const SYS_SECCOMP: i32 = 1;
         const SYS_USER_DISPATCH: i32 = 2;
@@ -158,6 +192,16 @@ struct Interruption {
     stop: Option<Instruction>,
 }
 
+/// An entry of [`Shared::paths`].
+#[derive(Clone, Copy)]
+enum PathSlot {
+    /// The file that the order `MAP` or `FORK` maps.
+    MappedFile = 0,
+    /// The pipe whose closing kills the child of `FORK`.
+    Lifeline = 1,
+}
+
+/// Returns the failure for something that the host has not let us do.
 fn refused(what: &str, error: &io::Error) -> Stop {
     Stop::Failure(format!("the host cannot {what}: {error}"))
 }
@@ -167,43 +211,29 @@ impl Thread {
     pub(crate) fn launch() -> SysResult<Self> {
         let thread = Self::spawn().map_err(|error| refused("start a program", &error))?;
         thread.wait(&mut || {})?;
+
+        // A host that forbids access to its memory is reported here, and not as a bad address.
         let probe = thread.read(Addr(VDSO), &mut [0]);
         let error = |Errno(errno)| io::Error::from_raw_os_error(errno);
         probe.map_err(|errno| refused("read a child's memory", &error(errno)))?;
         Ok(thread)
     }
 
+    /// Executes the loader. The new thread is busy until the loader's first trap.
     fn spawn() -> io::Result<Self> {
-        static EXECUTABLE: OnceLock<MemoryFile> = OnceLock::new();
-        let executable = match EXECUTABLE.get() {
-            Some(file) => file,
-            None => {
-                let file = MemoryFile::new()?;
-                file.write(0, LOADER);
-                EXECUTABLE.get_or_init(|| file)
-            }
-        };
-        let (memory, (pipe, lifeline)) = (MemoryFile::new()?, io::pipe()?);
-        let (len, fd) = (size_of::<Shared>(), memory.as_fd().as_raw_fd());
-        memory.set_len(len as u64);
-        let protection = libc::PROT_READ | libc::PROT_WRITE;
-        // SAFETY: without `MAP_FIXED`, no existing memory is affected.
-        let shared = unsafe { libc::mmap(null_mut(), len, protection, libc::MAP_SHARED, fd, 0) };
-        if shared == libc::MAP_FAILED {
-            return Err(io::Error::last_os_error());
-        }
-        let used = Mutex::new((0..SLOTS).map(|slot| slot == 0).collect());
-        let family =
-            Family { shared: shared.expose_provenance(), memory, used, _lifeline: lifeline };
-        family.shared().uses_filter.store(u32::from(!raw::has_user_dispatch()), Relaxed);
-        family.shared().slots[0].turn.store(PROGRAM, Release);
+        let executable = loader_file()?;
+        let memory = MemoryFile::new()?;
+        let (pipe, lifeline) = io::pipe()?;
+        let family = Family::new(memory, lifeline)?;
+
         let mut command = Command::new(format!("/proc/self/fd/{}", executable.as_fd().as_raw_fd()));
         // In a process group of its own, it does not get the terminal's Ctrl-C.
         command.arg0("tribunal-program").env_clear().process_group(0);
+        // The loader expects its lifeline as descriptor 0, and the shared memory as 1.
         command.stdin(pipe).stdout(family.memory.share()?).stderr(Stdio::null());
         let id = launcher::spawn(command)?;
-        let (process, family) = (Arc::new(Child::new(id)), Arc::new(family));
-        Ok(Self { process, family, slot: 0, id: id.into() })
+        let process = Arc::new(Child::new(id));
+        Ok(Self { process, family: Arc::new(family), slot: 0, id: id.into() })
     }
 
     fn id(&self) -> usize {
@@ -211,9 +241,9 @@ impl Thread {
     }
 
     /// Lets the next order open one of our descriptors.
-    fn set_path(&self, index: usize, file: BorrowedFd<'_>) {
+    fn set_path(&self, slot: PathSlot, file: BorrowedFd<'_>) {
         let path = format!("/proc/{}/fd/{}\0", std::process::id(), file.as_raw_fd());
-        let shared = &self.family.shared().paths[index];
+        let shared = &self.family.shared().paths[slot as usize];
         shared.iter().zip(path.bytes()).for_each(|(to, byte)| to.store(byte, Relaxed));
     }
 
@@ -246,14 +276,18 @@ impl Thread {
         self.slot().words[index].load(Relaxed)
     }
 
+    /// Wakes or waits on the slot's `turn`. A wait lasts at most [`POLL_INTERVAL`].
     fn futex(&self, operation: i32, value: u32) -> isize {
-        let (word, timeout) = (self.slot().turn.as_ptr() as usize, &POLL_INTERVAL);
+        let word = self.slot().turn.as_ptr() as usize;
+        let timeout: &'static libc::timespec = &POLL_INTERVAL;
         let timeout = std::ptr::from_ref(timeout) as usize;
         let arguments = [word, operation as usize, value as usize, timeout, 0, 0];
         // SAFETY: a wait or a wake only reads the word and the timeout, which are both alive.
         unsafe { raw::syscall(libc::SYS_futex, arguments) }
     }
 
+    /// Waits until the thread hands its slot back, and calls `watch` after each poll interval.
+    /// Fails if its process has died, or if the deadline has passed.
     fn wait(&self, watch: &mut dyn FnMut()) -> SysResult<()> {
         let mut polls = 0;
         while self.slot().turn.load(Acquire) != HOST {
@@ -298,6 +332,8 @@ impl Thread {
         Ok(Trap { spins, stop, ..self.last_trap() })
     }
 
+    /// Decodes the start of the `siginfo_t` that the loader has left in the slot: `si_signo`,
+    /// `si_code`, `si_addr` and `si_arch`.
     fn last_trap(&self) -> Trap {
         Trap {
             spins: false,
@@ -331,22 +367,26 @@ impl Thread {
 
     /// Makes a real system call on the thread.
     pub(crate) fn call(&self, number: i64, [a, b, c, d, e, f]: [usize; 6]) -> SysResult {
-        result(self.order(CALL, &[number as usize, a, b, c, d, e, f])?)
+        decode_result(self.order(CALL, &[number as usize, a, b, c, d, e, f])?)
     }
 
     /// Makes a real `mmap` call on the thread.
     pub(crate) fn map(&self, mapping: &Mapping<'_>) -> SysResult {
         let Mapping { address: Addr(address), len, protection, flags, file } = *mapping;
-        let (protection, flags) = (protection as usize, flags as usize);
+        let protection = protection as usize;
+        let flags = flags as usize;
         let Some((file, offset)) = file else {
             let flags = flags | libc::MAP_ANONYMOUS as usize;
             return self.call(libc::SYS_mmap, [address, len, protection, flags, usize::MAX, 0]);
         };
-        self.set_path(0, file);
+
+        // The process has none of our descriptors, so it opens the file again, in the same mode.
+        self.set_path(PathSlot::MappedFile, file);
         // SAFETY: the call takes no pointers.
         let mode = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_GETFL) } & libc::O_ACCMODE;
-        let (number, mode, offset) = (libc::SYS_mmap as usize, mode as usize, offset as usize);
-        result(self.order(MAP, &[number, address, len, protection, flags, mode, offset])?)
+        let number = libc::SYS_mmap as usize;
+        let words = [number, address, len, protection, flags, mode as usize, offset as usize];
+        decode_result(self.order(MAP, &words)?)
     }
 
     /// Makes a real `clone` call on the thread, and returns the new thread, which waits for its
@@ -355,6 +395,8 @@ impl Thread {
         let Some(slot) = self.family.take_slot() else {
             return Err(Stop::Unsupported(format!("more than {SLOTS} threads at once")));
         };
+
+        // A new process gets the same real parent as this one, so the program never has to reap it.
         let is_thread = flags & libc::CLONE_THREAD != 0;
         let kind = if is_thread { THREAD_FLAGS } else { libc::CLONE_PARENT };
         let flags = kind | flags & (libc::CLONE_VM | libc::CLONE_SETTLS);
@@ -363,10 +405,12 @@ impl Thread {
             id @ 1.. => id,
             errno => return Err(refused("clone", &io::Error::from_raw_os_error(-errno))),
         };
+
         let process = if is_thread { self.process.clone() } else { Arc::new(Child::new(id)) };
         let thread = Self { process, family: self.family.clone(), slot, id: id.into() };
+        // In a fork of a snapshot, that parent is not our process.
         if !is_thread && self.process.is_adopted() {
-            thread.adopt(id).map_err(|error| refused("adopt a process", &error))?;
+            thread.attach_to_process(id).map_err(|error| refused("adopt a process", &error))?;
         }
         Ok(thread)
     }
@@ -384,8 +428,9 @@ impl Thread {
         };
         let mut old = [0; 2];
         prlimit(std::ptr::null(), &raw mut old)?;
-        let soft = bytes.saturating_add((SLOTS * STACK_SIZE) as u64).min(old[1]);
-        prlimit(&[soft, old[1]], null_mut())
+        let [_, hard] = old;
+        let soft = bytes.saturating_add((SLOTS * STACK_SIZE) as u64).min(hard);
+        prlimit(&[soft, hard], null_mut())
     }
 
     /// Ends the thread, and leaves the rest of its process alive.
@@ -410,6 +455,7 @@ impl Drop for Thread {
     }
 }
 
-fn result(value: isize) -> SysResult {
+/// Splits the return value of a raw system call into a result and an error number.
+fn decode_result(value: isize) -> SysResult {
     if value < 0 { fail(-value as i32) } else { Ok(value as usize) }
 }

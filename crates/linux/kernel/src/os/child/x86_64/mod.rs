@@ -42,6 +42,8 @@ impl Thread {
         const SYS_ARCH_PRCTL: i64 = 158;
         const GET_GS: usize = 0x1004;
 
+        // The call writes its answer to the slot's last word, by that word's address in the
+        // program. The word is also the call's unused sixth argument.
         let word = self.slot().words[6].as_ptr() as usize - self.family.shared + SHARED;
         self.call(SYS_ARCH_PRCTL, [GET_GS, word, 0, 0, 0, 0])?;
         Ok((self.word(6) != 0).then_some("GS"))

@@ -1,4 +1,7 @@
 //! Runs a program's thread, and interrupts it now and then to [check for a spin](spins).
+//!
+//! Only one thread runs at a time, so a thread that *spins*, waiting in a loop for another one,
+//! would never end. A check single-steps it to see whether a *lap*, or round of the loop, repeats.
 
 use super::{Context, Thread};
 use crate::errno::SysResult;
@@ -14,7 +17,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// and a step costs as much as a system call. Each further interrupt looks four times as far.
 const FIRST_LAP: u32 = 64;
 /// The CPU time after which a thread is first interrupted, in nanoseconds.
-const FIRST_INTERRUPT: u64 = 30_000_000;
+const FIRST_INTERRUPT_NS: u64 = 30_000_000;
 
 // Indices into a thread's `Context`, which has the layout of Linux's `sigcontext`.
 const R11: usize = 3;
@@ -41,10 +44,12 @@ fn known_spins() -> MutexGuard<'static, BTreeSet<u64>> {
 pub(super) struct Watch {
     /// The process's CPU time at the first check.
     start: Option<u64>,
+    /// How often the running time has doubled. An early interrupt does not count.
     pub(super) interrupts: u32,
 }
 
 impl Watch {
+    /// Interrupts a thread that is still running, if that is due.
     pub(super) fn check(&mut self, thread: &Thread) {
         let process = thread.process.id();
         let mut time = [0_u64; 2];
@@ -59,7 +64,7 @@ impl Watch {
 
         let looks_early = self.start.is_none() && !known_spins().is_empty();
         let running_time = now.saturating_sub(*self.start.get_or_insert(now));
-        let has_doubled = running_time >> self.interrupts >= FIRST_INTERRUPT;
+        let has_doubled = running_time >> self.interrupts >= FIRST_INTERRUPT_NS;
         self.interrupts += u32::from(has_doubled);
         if has_doubled || looks_early {
             let arguments = [process as usize, thread.id(), INTERRUPT, 0, 0, 0];
@@ -69,11 +74,21 @@ impl Watch {
     }
 }
 
+/// Whether a thread is resumed with the trap flag, which raises a signal after each instruction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    Free,
+    SingleStep,
+}
+
 /// How a thread has stopped.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stopped {
+    /// By a [`Watch`].
     Interrupted,
+    /// After one instruction.
     Stepped,
+    /// By a system call or a fault of its own.
     Trapped,
 }
 
@@ -119,7 +134,7 @@ impl Thread {
     /// Runs the thread until it traps, or is found to spin. Returns whether it spins.
     pub(super) fn run_freely(&self, context: &mut Context) -> SysResult<bool> {
         let watch = &mut Watch::default();
-        while self.go_on(context, false, watch)? == Stopped::Interrupted {
+        while self.go_on(context, Pace::Free, watch)? == Stopped::Interrupted {
             let is_known = known_spins().contains(&context[RIP]);
             let longest_lap = match watch.interrupts {
                 _ if is_known => LONGEST_LAP,
@@ -129,7 +144,8 @@ impl Thread {
             };
             match self.check(context, Check::new(longest_lap), watch)? {
                 Some(Finding::Computes) => {}
-                finding => return Ok(finding == Some(Finding::Spins)),
+                Some(Finding::Spins) => return Ok(true),
+                None => return Ok(false),
             }
         }
         Ok(false)
@@ -149,12 +165,16 @@ impl Thread {
         loop {
             addresses.insert(suspect.context[RIP]);
             match check.observe(&suspect) {
-                None if self.step(suspect.context, watch)? => {}
+                None => {
+                    if !self.step(suspect.context, watch)? {
+                        return Ok(None);
+                    }
+                }
                 Some(Finding::Spins) => {
                     known_spins().extend(addresses);
                     return Ok(Some(Finding::Spins));
                 }
-                finding => return Ok(finding),
+                Some(Finding::Computes) => return Ok(Some(Finding::Computes)),
             }
         }
     }
@@ -162,20 +182,21 @@ impl Thread {
     /// Executes one instruction, and returns `false` if that traps.
     pub(super) fn step(&self, context: &mut Context, watch: &mut Watch) -> SysResult<bool> {
         loop {
-            match self.go_on(context, true, watch)? {
+            match self.go_on(context, Pace::SingleStep, watch)? {
                 Stopped::Interrupted => {}
                 stopped => return Ok(stopped == Stopped::Stepped),
             }
         }
     }
 
-    /// Resumes the thread until its next signal, which with `step` comes after one instruction.
+    /// Resumes the thread until its next signal.
     pub(super) fn go_on(
         &self,
         context: &mut Context,
-        step: bool,
+        pace: Pace,
         watch: &mut Watch,
     ) -> SysResult<Stopped> {
+        let step = pace == Pace::SingleStep;
         context[FLAGS] |= if step { TRAP_FLAG } else { 0 };
         self.set_context(context);
         let signal = self.watched_order(RESUME, &[], &mut || watch.check(self))? as i32;
@@ -189,6 +210,7 @@ impl Thread {
 
         Ok(match signal {
             _ if signal == INTERRUPT as i32 => Stopped::Interrupted,
+            // The slot's second word is `si_code`.
             libc::SIGTRAP if step && self.word(1) as i32 == libc::TRAP_TRACE => Stopped::Stepped,
             libc::SIGSYS => {
                 // The `syscall` instruction has copied the flags to `r11`.

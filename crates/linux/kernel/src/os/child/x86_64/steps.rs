@@ -1,6 +1,10 @@
 //! Single-steps a thread through its [`Stretch`], up to its next stop.
+//!
+//! A *stretch* is what a thread runs from one system call to its next, and a *stop* is an
+//! instruction in it at which the thread is to be preempted. The loader counts plain instructions
+//! by itself, so we hear only of the others, and of the last that it was allowed.
 
-use super::spin::{Stopped, Watch};
+use super::spin::{Pace, Stopped, Watch};
 use super::{Context, Opcode, Stretch, Thread};
 use crate::errno::SysResult;
 use crate::os::symbols::Stack;
@@ -18,6 +22,7 @@ pub(super) enum Outcome {
 }
 
 impl Thread {
+    /// Steps the thread until it reaches a stop or traps, or until no stop is left.
     pub(super) fn step_through(
         &self,
         stretch: &mut Stretch,
@@ -30,13 +35,14 @@ impl Thread {
                 stretch.end_within(0);
                 break;
             }
+            // An instruction such as `rep movsb` traps after each round, but counts as one step.
             let is_one_step = opcode == Opcode::Repeated && !stretch.counts_rounds;
             if is_one_step && !self.finish_string(context)? {
                 return Ok(Outcome::Trapped);
             }
 
             steps_left.store(allowance, Relaxed);
-            let stopped = self.go_on(context, true, &mut Watch::default());
+            let stopped = self.go_on(context, Pace::SingleStep, &mut Watch::default());
             stretch.steps += allowance.saturating_sub(steps_left.swap(0, Relaxed));
 
             match stopped? {
@@ -56,7 +62,10 @@ impl Thread {
     /// otherwise to its end. Returns `false` if it traps.
     fn finish_string(&self, context: &mut Context) -> SysResult<bool> {
         let address = context[RIP];
-        x86::hasten_string(self, context.first_chunk_mut().expect("they come first"));
+        x86::hasten_string(
+            self,
+            context.first_chunk_mut().expect("a context starts with the general registers"),
+        );
         while context[RIP] == address && context[RCX] > 1 {
             if !self.step(context, &mut Watch::default())? {
                 return Ok(false);
@@ -72,7 +81,8 @@ impl Thread {
 
     /// Copies what is needed to name the place at which the thread stands.
     pub(crate) fn capture(&self, context: &Context) -> Option<Stack> {
-        let mut bytes = vec![0; 32 << 10];
+        const STACK_BYTES: usize = 32 << 10;
+        let mut bytes = vec![0; STACK_BYTES];
         x86::read_available(self, context[RSP], &mut bytes);
         let maps = self.maps();
         Some(Stack { ip: context[RIP], sp: context[RSP], bp: context[RBP], bytes, maps })
