@@ -1,8 +1,12 @@
 //! Runs one system call of a simulated thread to completion.
+//!
+//! A call's handler never waits. If the call blocks, the thread lets others run, and attempts it
+//! again when it is woken. The scheduler may also preempt the thread before and after the call.
+//! Signals are delivered at the end, once the thread has left the simulated kernel.
 
 use super::simulation::{Reason, halt};
-use super::threads::{InKernel, Locked, current, with_kernel};
-use super::{stacks, steps};
+use super::threads::{AFTER_CALL, BEFORE_CALL, InKernel, Locked, current, with_kernel};
+use super::{call_sites, steps};
 use crate::clock::Clock;
 use crate::errno::{Errno, Stop};
 use crate::memory::{Addr, Memory, Timespec};
@@ -26,32 +30,38 @@ pub fn on_busy_read(hook: fn(u64)) {
 /// # Safety
 /// The call must be one that would be sound on Linux.
 pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usize; 6]) -> isize {
+    // The simulated kernel makes real calls, which must not change the caller's `errno`.
     let errno = raw::errno();
     let mut simulation = inside.lock();
     if is_out_of_time() {
         halt(simulation, Reason::TooSlow);
     }
+
     let thread = current();
     simulation.threads[thread].call = Some(number);
     let preemptible = simulation.kernel.begin_call(thread, number, registers);
     if preemptible {
-        simulation = simulation.preempt(false);
+        simulation = simulation.preempt(BEFORE_CALL);
     }
     // SAFETY: the caller vouches for the call.
     let (mut simulation, result) = unsafe { attempt(simulation, number, registers) };
     if preemptible {
-        simulation = simulation.preempt(true);
+        simulation = simulation.preempt(AFTER_CALL);
     }
+
     simulation.threads[thread].call = None;
     steps::plan(&mut simulation, preemptible);
     let has_signals = !simulation.kernel.signals.pending.is_empty();
-    let busy_read = (preemptible && result > 0).then(|| draw_busy_read(&simulation, number));
+    let busy_read =
+        if preemptible && result > 0 { draw_busy_read(&simulation, number) } else { None };
+
+    // Handlers and the hook can make system calls of their own, so they run outside the kernel.
     drop(simulation);
     drop(inside);
     if has_signals {
         handle_signals();
     }
-    if let Some((random, hook)) = busy_read.flatten().zip(BUSY_READ_HOOK.get()) {
+    if let Some((random, hook)) = busy_read.zip(BUSY_READ_HOOK.get()) {
         hook(random);
     }
     raw::set_errno(errno);
@@ -110,16 +120,19 @@ unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) ->
     let progress = &mut Progress::default();
     loop {
         let kernel = &mut simulation.kernel;
-        let (logged, changes) = (kernel.log.len(), kernel.fs.changes);
+        let logged = kernel.log.len();
+        let changes = kernel.fs.changes;
         let call = &mut Call { kernel, memory, thread, here, progress };
         let result = guarded(|| syscall::attempt(call, number, registers));
-        stacks::remember(kernel, logged);
-        stacks::remember_changes(kernel, changes);
+        call_sites::remember(kernel, logged);
+        call_sites::remember_changes(kernel, changes);
+
         let value = match result {
             Ok(Ok(value)) => value as isize,
             Ok(Err(Stop::Error(Errno(errno)))) => -(errno as isize),
             // SAFETY: the caller vouches that the call is sound on Linux.
             Ok(Err(Stop::Native)) => unsafe { raw::syscall(number, registers) },
+            // A blocked thread tries again when it is woken. After an exit, it never runs again.
             Ok(Err(Stop::Block | Stop::Exit)) => {
                 simulation = simulation.switch();
                 continue;
@@ -153,7 +166,8 @@ unsafe fn run_handler(signal: i32, code: i32, action: Action) {
     // takes only the signal, and the calling conventions let it ignore the other arguments.
     unsafe {
         let (mut info, mut context): (libc::siginfo_t, libc::ucontext_t) = std::mem::zeroed();
-        (info.si_signo, info.si_code) = (signal, code);
+        info.si_signo = signal;
+        info.si_code = code;
         let handler = std::ptr::with_exposed_provenance::<()>(action.handler);
         let handler = std::mem::transmute::<*const (), raw::SignalHandler>(handler);
         handler(signal, &raw mut info, (&raw mut context).cast());

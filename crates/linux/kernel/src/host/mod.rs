@@ -8,6 +8,8 @@
 //! - `traps` catches every other system call: those of `rustix`, and those that glibc makes
 //!   internally, as in `pthread_mutex_lock`. It needs x86-64 or arm64.
 //!
+//! `harness` has the functions with which a test starts machines and waits for them.
+//! `stacks` and `call_sites` capture stacks for reports, and `frames` names their code.
 //! `steps` preempts a thread between two instructions.
 //! `drops` sets breakpoints in drop code, from which `awaits` learns where futures wait.
 //! `snapshot` forks a running simulation, and `parked` starts its threads again in the fork.
@@ -20,6 +22,7 @@
 #![expect(unsafe_code, reason = "this module is the boundary with the C library")]
 
 mod awaits;
+mod call_sites;
 #[cfg_attr(target_arch = "x86_64", path = "drops/mod.rs")]
 #[cfg_attr(not(target_arch = "x86_64"), path = "drops/none.rs")]
 mod drops;
@@ -27,6 +30,8 @@ mod entry;
 #[cfg_attr(target_arch = "x86_64", path = "fibers/mod.rs")]
 #[cfg_attr(not(target_arch = "x86_64"), path = "fibers/none.rs")]
 mod fibers;
+mod frames;
+mod harness;
 mod interpose;
 mod parked;
 mod process;
@@ -41,15 +46,16 @@ mod threads;
 mod traps;
 
 pub use awaits::{DroppedFuture, Unwatched, take_dropped_futures, watch_drops};
+pub(crate) use call_sites::stop_places;
+pub use call_sites::{call_site, source_lines};
 pub use entry::on_busy_read;
-pub use process::{changed_statics, disable_aslr, exit, fork_each, gaps};
-pub use simulation::{Halt, simulate, simulate_with_snapshots};
-pub use snapshot::{Forked, Paused};
-pub(crate) use stacks::stop_places;
-pub use stacks::{ThreadDescription, call_site, describe_threads, source_lines, thread_dump};
-pub use steps::{end_stepping, stepping_gap};
-pub use threads::{
+pub use harness::{
     exited, here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, sleep_until,
     start, start_with, uninterrupted,
 };
+pub use process::{changed_statics, disable_aslr, exit, fork_each, gaps};
+pub use simulation::{Halt, simulate, simulate_with_snapshots};
+pub use snapshot::{Forked, Paused};
+pub use stacks::{ThreadDescription, describe_threads, thread_dump};
+pub use steps::{end_stepping, stepping_gap};
 pub(crate) use threads::{settle, with_kernel};

@@ -11,9 +11,19 @@ use std::ptr::null_mut;
 use std::sync::atomic::AtomicPtr;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The frame, the thread pointer and the handle of the thread that has stopped last, which then
-/// opens `HAS_STOPPED`.
-static STOPPED: [AtomicPtr<c_void>; 3] = [const { AtomicPtr::new(null_mut()) }; 3];
+/// What a thread leaves in `STOPPED` when it stops, before it opens `HAS_STOPPED`.
+struct Stopped {
+    frame: AtomicPtr<c_void>,
+    thread_pointer: AtomicPtr<c_void>,
+    /// Its `pthread_t`.
+    handle: AtomicPtr<c_void>,
+}
+
+static STOPPED: Stopped = Stopped {
+    frame: AtomicPtr::new(null_mut()),
+    thread_pointer: AtomicPtr::new(null_mut()),
+    handle: AtomicPtr::new(null_mut()),
+};
 static HAS_STOPPED: Gate = Gate::new();
 
 /// A thread that has stopped.
@@ -33,25 +43,30 @@ fn id_offset() -> Option<usize> {
             .cast::<[u32; 3]>()
             .as_ref()?
     };
-    matches!(field, [32, 1, _]).then_some(field[2] as usize)
+    let [bits, count, offset] = field;
+    (bits == i32::BITS && count == 1).then_some(offset as usize)
 }
 
+/// Returns whether the C library publishes the layout that a copy of a thread needs.
 pub(super) fn is_supported() -> bool {
     id_offset().is_some()
 }
 
+/// Records where this thread has stopped, and never returns.
 extern "C" fn on_signal(_: c_int, _: *mut siginfo_t, frame: *mut c_void) {
     // SAFETY: the call has no preconditions.
     let handle = std::ptr::with_exposed_provenance_mut(unsafe { libc::pthread_self() } as _);
-    let values = [frame, traps::thread_pointer(), handle];
-    STOPPED.iter().zip(values).for_each(|(to, value)| to.store(value, Relaxed));
+    STOPPED.frame.store(frame, Relaxed);
+    STOPPED.thread_pointer.store(traps::thread_pointer(), Relaxed);
+    STOPPED.handle.store(handle, Relaxed);
+
     HAS_STOPPED.open();
     raw::park_forever();
 }
 
 impl Parked {
-    /// Stops a thread that waits at its gate, or is about to. A carrier of fibers runs with another
-    /// thread's storage, so it needs its own `handle`.
+    /// Stops a real thread that waits for its turn, or is about to. In the thread that runs the
+    /// [fibers](super::fibers), `pthread_self` names a fiber, so the caller must pass its `handle`.
     pub(super) fn new(thread: i32, handle: Option<libc::pthread_t>) -> io::Result<Self> {
         let signal = libc::SIGRTMAX() - 1;
         // SAFETY: only this function sends the signal. The handler takes no lock and never returns.
@@ -60,13 +75,16 @@ impl Parked {
             return Err(io::Error::last_os_error());
         }
         HAS_STOPPED.pass();
-        let [frame, thread_pointer, current] =
-            STOPPED.each_ref().map(|stored| stored.load(Relaxed));
-        let own = handle.map(|handle| std::ptr::with_exposed_provenance_mut(handle as usize));
-        let id_word = own
-            .unwrap_or(current)
-            .wrapping_byte_add(id_offset().ok_or(io::ErrorKind::Unsupported)?);
-        Ok(Self { frame, thread_pointer, id_word })
+
+        let handle: *mut c_void = match handle {
+            Some(handle) => std::ptr::with_exposed_provenance_mut(handle as usize),
+            None => STOPPED.handle.load(Relaxed),
+        };
+        Ok(Self {
+            frame: STOPPED.frame.load(Relaxed),
+            thread_pointer: STOPPED.thread_pointer.load(Relaxed),
+            id_word: handle.wrapping_byte_add(id_offset().ok_or(io::ErrorKind::Unsupported)?),
+        })
     }
 
     /// Starts a copy of the thread, and returns its id. The C library keeps the original's id,
@@ -84,14 +102,18 @@ impl Parked {
             | CLONE_SIGHAND
             | CLONE_SETTLS
             | CLONE_CHILD_CLEARTID;
+
         extern "C" fn start(frame: *mut c_void) -> c_int {
-            // Its creator has no traps. Enabling them has worked in the original.
-            let _ = traps::enable_on_this_thread(true);
+            // Its creator has no traps to inherit. Enabling them has worked in the original.
+            let is_first = true;
+            let _ = traps::enable_on_this_thread(is_first);
             // SAFETY: `frame` is an intact signal frame of the thread whose stack and thread-local
             // storage this one has. That thread's calls were real when it stopped, so this one is.
             unsafe { traps::return_to(frame) }
         }
-        // The rest of the frame lies just below: a return address, or a `siginfo_t`.
+
+        // The new stack must begin below the whole signal frame. Below `frame`, that still has a
+        // return address on x86-64, and a `siginfo_t` on arm64.
         let stack = self.frame.wrapping_byte_sub(2 * size_of::<siginfo_t>());
         // SAFETY: only the handler has used the stack below the frame, and the caller vouches that
         // no thread here uses this stack or this thread-local storage.

@@ -1,4 +1,8 @@
 //! The real processes in which simulations run, and what the host allows them.
+//!
+//! A run must not depend on the runs before it, nor on the addresses that the host picks. So each
+//! *job*, such as one case, runs in a fresh fork ([`fork_each`]) of a process whose addresses are
+//! not randomized ([`disable_aslr`]). [`gaps`] lists what this host cannot make repeatable.
 
 use super::traps;
 use crate::os::raw;
@@ -12,6 +16,9 @@ use std::sync::mpsc;
 
 /// The exit status of a child of [`fork_each`] after which another job may follow.
 pub(super) const MORE: i32 = 100;
+
+/// The exit status of a child whose job has panicked: a failure of Tribunal itself.
+const INTERNAL_ERROR: i32 = 70;
 
 /// The argument with which `personality` only returns the current value.
 const QUERY: libc::c_ulong = 0xffff_ffff;
@@ -92,46 +99,63 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     unsafe { libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1_usize) };
 
     loop {
+        // Only the child keeps the write end, so the pipe closes when the child ends.
         let (has_ended, is_alive) = io::pipe()?;
         // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock
         // that another thread held could only block it.
-        let child = unsafe { libc::fork() };
-        if child == 0 {
-            // SAFETY: this only requests a signal for when the parent dies.
-            unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
-            occupy_main_arena();
-            // A panic must not unwind into the parent's copy of the stack.
-            let status =
-                catch_unwind(AssertUnwindSafe(&job)).map_or(70, |more| MORE * i32::from(more));
-            if has_coverage {
-                exit(status);
-            }
-            // SAFETY: `_exit` has no preconditions.
-            unsafe { libc::_exit(status) }
-        }
-        if child > 0 {
-            drop(is_alive);
-            kill_on_hangup(child, &has_ended, exit_ms);
-        }
-        let mut status = 0;
-        // SAFETY: the pointer is to a local.
-        while child < 0 || unsafe { libc::waitpid(child, &raw mut status, 0) } < 0 {
-            if child < 0 || raw::errno() != libc::EINTR {
-                return Err(io::Error::last_os_error());
-            }
-        }
-        // SAFETY: the status may be null. Only orphans are left, whose ids nothing here keeps.
-        while unsafe { libc::waitpid(-1, std::ptr::null_mut(), libc::WNOHANG) } > 0 {}
+        let child = match unsafe { libc::fork() } {
+            0 => run_job(&job, has_coverage),
+            ..0 => return Err(io::Error::last_os_error()),
+            child => child,
+        };
+        drop(is_alive);
 
-        if ExitStatus::from_raw(status).code() != Some(MORE) {
-            return Ok(ExitStatus::from_raw(status));
+        kill_on_hangup(child, &has_ended, exit_ms);
+        let status = reap(child)?;
+        if status.code() != Some(MORE) {
+            return Ok(status);
         }
     }
+}
+
+/// Runs a job in a new child, and exits with [`MORE`] if another may follow.
+fn run_job(job: &impl Fn() -> bool, has_coverage: bool) -> ! {
+    // SAFETY: this only requests a signal for when the parent dies.
+    unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+    occupy_main_arena();
+
+    // A panic must not unwind into the parent's copy of the stack.
+    let status = match catch_unwind(AssertUnwindSafe(job)) {
+        Ok(has_more) if has_more => MORE,
+        Ok(_) => 0,
+        Err(_) => INTERNAL_ERROR,
+    };
+    if has_coverage {
+        exit(status);
+    }
+    // SAFETY: `_exit` has no preconditions.
+    unsafe { libc::_exit(status) }
+}
+
+/// Waits for a child to end, and also reaps the orphaned programs that have ended.
+fn reap(child: i32) -> io::Result<ExitStatus> {
+    let mut status = 0;
+    // SAFETY: the pointer is to a local.
+    while unsafe { libc::waitpid(child, &raw mut status, 0) } < 0 {
+        if raw::errno() != libc::EINTR {
+            return Err(io::Error::last_os_error());
+        }
+    }
+
+    // SAFETY: the status may be null. Only orphans are left, whose ids nothing here keeps.
+    while unsafe { libc::waitpid(-1, std::ptr::null_mut(), libc::WNOHANG) } > 0 {}
+    Ok(ExitStatus::from_raw(status))
 }
 
 /// Waits until a child has closed its pipe. If our standard input is closed first, the child gets
 /// `exit_ms` to exit by itself, and is then killed.
 fn kill_on_hangup(child: i32, pipe: &PipeReader, exit_ms: i32) {
+    // `poll` reports a hangup even if no event is asked for. The second call watches only the pipe.
     let mut fds =
         [pipe.as_raw_fd(), libc::STDIN_FILENO].map(|fd| libc::pollfd { fd, events: 0, revents: 0 });
     // SAFETY: the array has two entries. The child has not been reaped, so its id is still its own.

@@ -1,9 +1,14 @@
 //! Starts a simulation, watches it, and ends it when it cannot go on.
+//!
+//! The simulation runs on a new thread. The calling thread stays outside it as the *watcher*: it
+//! enforces the deadline in real time, and does what a simulated thread cannot, such as taking a
+//! snapshot or starting a process without a seccomp filter. Simulated threads reach it by an
+//! [`Event`].
 
 use super::snapshot::Paused;
 use super::stacks::Threads;
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
-use super::{fibers, interpose, stacks, steps, traps};
+use super::{call_sites, fibers, interpose, stacks, steps, traps};
 use crate::id::ThreadId;
 use crate::os::child::launcher;
 use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, is_out_of_time, raw};
@@ -40,6 +45,7 @@ impl fmt::Display for Halt {
 
 impl std::error::Error for Halt {}
 
+/// Why a simulation cannot go on.
 pub(super) enum Reason {
     /// The named call is not modeled.
     Unsupported(String),
@@ -119,7 +125,9 @@ pub fn simulate_with_snapshots<T: Send>(
     let _exclusive = lock(&EXCLUSIVE);
     prepare(&config);
     require_traps(&config)?;
-    let (mut body, mut result) = (Some(body), None);
+
+    let mut body = Some(body);
+    let mut result = None;
     let mut main: &mut (dyn FnMut() + Send) = &mut || {
         stay_on_this_core();
         let body = body.take().expect("a thread starts once");
@@ -131,6 +139,7 @@ pub fn simulate_with_snapshots<T: Send>(
     // SAFETY: `main` outlives the thread's use of it. Below, the thread is either joined, or known
     // to be parked for good.
     let thread = unsafe { spawn(&mut main) }?;
+
     let mut deadline = config.deadline;
     let end = watch(&mut deadline, config.extends_deadline, on_offer)
         .map_err(|reason| describe(reason, deadline));
@@ -138,12 +147,19 @@ pub fn simulate_with_snapshots<T: Send>(
         // SAFETY: the thread is joinable, and nothing else joins it.
         unsafe { libc::pthread_join(thread, std::ptr::null_mut()) };
     }
+
     steps::disarm();
+    // A thread that has stopped for good may still hold the lock.
     let simulation = SIMULATION.try_lock().ok().and_then(|mut simulation| simulation.take());
-    // Whatever has happened since a missing call may be its consequence.
-    simulation
-        .and_then(|simulation| list_missing_calls(&simulation.kernel.programs.missing.calls))
-        .map_or(end, Err)?;
+    let missing_calls = simulation
+        .and_then(|simulation| list_missing_calls(&simulation.kernel.programs.missing.calls));
+
+    // A call that is not modeled takes precedence, because whatever has happened since may be its
+    // consequence.
+    if let Some(halt) = missing_calls {
+        return Err(halt);
+    }
+    end?;
     Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
@@ -172,9 +188,11 @@ pub(super) fn prepare(config: &Config) {
         libc::mallopt(libc::M_TRIM_THRESHOLD, i32::MAX);
         libc::mallopt(libc::M_MMAP_THRESHOLD, 32 << 20);
     });
+
     interpose::keep();
     resolve_symbols();
     stacks::prepare();
+    call_sites::prepare();
     crate::os::code::prepare();
     steps::prepare();
     traps::prepare(!config.interpose_only);
@@ -209,7 +227,9 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
         unsafe { (*main.cast::<&mut dyn FnMut()>())() };
         std::ptr::null_mut()
     }
-    let (mut thread, main) = (0, std::ptr::from_mut(main).cast());
+
+    let mut thread = 0;
+    let main = std::ptr::from_mut(main).cast();
     // SAFETY: `thread` is local, null selects the default attributes, and `run` expects `main`.
     let error = unsafe {
         raw::real!(pthread_create(
@@ -231,11 +251,13 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
 /// costs several times more across cores. It also costs twice as much if the woken thread preempts
 /// the waker before the waker has parked.
 pub(super) fn stay_on_this_core() {
+    const MAX_CORES: usize = libc::CPU_SETSIZE as usize;
+
     // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is
     // harmless.
     unsafe {
         let (mut cores, parameters): (libc::cpu_set_t, libc::sched_param) = std::mem::zeroed();
-        if let Ok(core @ ..1024) = usize::try_from(libc::sched_getcpu()) {
+        if let Ok(core @ ..MAX_CORES) = usize::try_from(libc::sched_getcpu()) {
             libc::CPU_SET(core, &mut cores);
             libc::sched_setaffinity(0, size_of_val(&cores), &raw const cores);
         }
@@ -243,6 +265,7 @@ pub(super) fn stay_on_this_core() {
     }
 }
 
+/// Passes an event to the watcher.
 pub(super) fn report(event: Event) {
     *lock(&EVENT) = Some(event);
     HAS_EVENT.notify_one();
@@ -256,6 +279,8 @@ pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
 }
 
 /// Waits for the simulation to end. When this returns an error, no simulated thread runs again.
+///
+/// `deadline` is updated whenever it is extended, so that the caller can name the final one.
 #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
 fn watch(
     deadline: &mut Option<Duration>,
@@ -266,8 +291,12 @@ fn watch(
         let waited = HAS_EVENT.wait_timeout_while(lock(&EVENT), time, |event| event.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.take()
     };
-    let (mut started, mut period, mut renewals) = (Instant::now(), *deadline, 0);
+    let mut started = Instant::now();
+    let mut period = *deadline;
+    let mut renewals = 0;
+
     loop {
+        // The wait is cut into intervals, to check whether the running thread spins.
         let left =
             deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(started.elapsed()));
         let event = wait(left.min(steps::SPIN_CHECK_INTERVAL));
@@ -276,17 +305,25 @@ fn watch(
             continue;
         }
 
+        // Without an event, the deadline has passed. A simulation that has made progress may get
+        // another period.
         let may_renew = event.is_none() && extends && renewals < MAX_RENEWALS;
         if may_renew && HAS_PROGRESSED.swap(false, Ordering::Relaxed) {
             renewals += 1;
             *deadline = period.map(|period| period.saturating_mul(1 + renewals));
             continue;
         }
-        let event = event.or_else(|| {
-            OUT_OF_TIME.store(true, Ordering::Relaxed);
-            wait(GRACE)
-        });
-        let mut paused = match event.ok_or(Reason::Stuck)? {
+
+        // Otherwise the running thread halts at its next call, if it makes one.
+        let event = match event {
+            Some(event) => event,
+            None => {
+                OUT_OF_TIME.store(true, Ordering::Relaxed);
+                wait(GRACE).ok_or(Reason::Stuck)?
+            }
+        };
+
+        let mut paused = match event {
             Event::End(end) => return end,
             Event::Offer(thread) => Paused::new(thread),
             Event::Launch => {
@@ -298,12 +335,15 @@ fn watch(
             on_offer(&mut paused);
         }
         if let Some(renewed) = paused.resume() {
-            (*deadline, started) = (Some(renewed), Instant::now());
-            (period, renewals) = (*deadline, 0);
+            *deadline = Some(renewed);
+            started = Instant::now();
+            period = *deadline;
+            renewals = 0;
         }
     }
 }
 
+/// Explains a halt, with the stacks of the threads involved. Stops a stuck thread for good.
 fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
     let running = RUNNING.load(Ordering::Relaxed);
     let deadline = deadline.unwrap_or_default();
@@ -322,6 +362,7 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
              make system calls: it is busy, or needs a longer `deadline_s`"
         ),
         Reason::Stuck => {
+            // This comes first, because a frozen thread is always asleep.
             let blocked = is_blocked(running);
             stacks::freeze(running);
             let what = match blocked {
@@ -334,6 +375,8 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
     Halt { summary, stacks: stacks::dump(threads) + &hint }
 }
 
+/// Returns the halt for the calls that programs have made although they are not modeled, if any.
+/// Each is given as what is missing, and the first call that needed it.
 fn list_missing_calls(calls: &[(String, String)]) -> Option<Halt> {
     let names: Vec<&str> = calls.iter().map(|(what, _)| &**what).collect();
     let hint = "\n  hint     if the program has a fallback, name the call and its error in \

@@ -1,10 +1,14 @@
 //! Runs the simulated threads of this process, one at a time. The running thread switches to its
 //! successor's fiber. Without fibers, it wakes its successor's real thread and parks itself.
+//!
+//! The *harness* is Tribunal's own code, as opposed to the code under test. A thread's *selector*
+//! says whether its system calls are simulated or real. They are real while it is inside the
+//! simulated kernel, which [`InKernel`] proves. A *gate* is the semaphore at which a real thread
+//! waits for its turn. The *carrier* is the one real thread that runs all [`fibers`].
 
 use super::fibers::{self, Fiber};
 use super::simulation::{Event, Reason, halt, report};
-use super::stacks::{self, object_at};
-use super::steps;
+use super::{call_sites, steps};
 use crate::errno::Stop;
 use crate::id::{Id, ThreadId};
 use crate::os::is_out_of_time;
@@ -18,15 +22,23 @@ use std::sync::atomic::{AtomicI32, AtomicU8, AtomicU32, Ordering, compiler_fence
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+/// The values of a selector. Linux fixes them, for Syscall User Dispatch.
+const REAL: u8 = 0;
+const SIMULATED: u8 = 1;
+
+/// The arguments of [`Locked::preempt`].
+pub(super) const BEFORE_CALL: bool = false;
+pub(super) const AFTER_CALL: bool = true;
+
 thread_local! {
     // None of these has a destructor, so they work until the very end of a thread.
     static CURRENT: Cell<ThreadId> = const { Cell::new(0) };
-    /// 1 while this thread's calls are simulated, and 0 while they are real. Without fibers, the
-    /// real kernel reads it too, as the selector of Syscall User Dispatch.
-    pub(super) static SELECTOR: AtomicU8 = const { AtomicU8::new(0) };
+    /// Whether this thread's calls are `SIMULATED` or `REAL`. Without fibers, the real kernel reads
+    /// it too, as the selector of Syscall User Dispatch.
+    pub(super) static SELECTOR: AtomicU8 = const { AtomicU8::new(REAL) };
     /// The machine on which the next thread created by this one will run. `None` means the same
     /// machine as this thread.
-    static SPAWN_ON: Cell<Option<Id>> = const { Cell::new(None) };
+    pub(super) static SPAWN_ON: Cell<Option<Id>> = const { Cell::new(None) };
 }
 
 pub(super) static SIMULATION: Mutex<Option<Box<Simulation>>> = Mutex::new(None);
@@ -34,18 +46,21 @@ pub(super) static SIMULATION: Mutex<Option<Box<Simulation>>> = Mutex::new(None);
 pub(super) static RUNNING: AtomicI32 = AtomicI32::new(0);
 /// The real id of a thread that has left the simulation and may not have exited yet.
 static EXITING: AtomicI32 = AtomicI32::new(0);
-static THREAD_HOOK: OnceLock<fn()> = OnceLock::new();
+/// The function that runs first on each simulated thread.
+pub(super) static THREAD_HOOK: OnceLock<fn()> = OnceLock::new();
 
+/// The simulated kernel, and the real threads that run it.
 pub(super) struct Simulation {
     pub(super) kernel: Kernel,
     /// The real thread behind each simulated one. The entries for programs' threads are unused.
     pub(super) threads: Vec<RealThread>,
-    /// The one that runs, or has run last.
+    /// The thread that runs, or has run last.
     pub(super) running: ThreadId,
     /// The first thread's handle.
     pub(super) first: pthread_t,
 }
 
+/// The real thread or the fiber behind a simulated thread.
 #[derive(Default)]
 pub(super) struct RealThread {
     pub(super) gate: Arc<Gate>,
@@ -68,9 +83,10 @@ impl InKernel {
     pub(super) fn enter() -> Option<Self> {
         // SAFETY: only this thread writes to it. An atomic load could have a breakpoint, whose
         // handler calls this function.
-        let simulated = SELECTOR.with(|selector| unsafe { selector.as_ptr().read_volatile() }) == 1;
+        let simulated =
+            SELECTOR.with(|selector| unsafe { selector.as_ptr().read_volatile() }) == SIMULATED;
         simulated.then(|| {
-            select(0);
+            select(REAL);
             Self(())
         })
     }
@@ -84,10 +100,11 @@ impl InKernel {
 impl Drop for InKernel {
     #[inline]
     fn drop(&mut self) {
-        select(1);
+        select(SIMULATED);
     }
 }
 
+/// Sets this thread's selector. The fences keep the compiler from moving a system call across that.
 #[inline]
 fn select(value: u8) {
     compiler_fence(Ordering::SeqCst);
@@ -159,7 +176,7 @@ impl Locked {
         if !self.kernel.preempt(current(), after) {
             return self;
         }
-        stacks::remember(&self.kernel, logged);
+        call_sites::remember(&self.kernel, logged);
         if self.kernel.log.len() > logged {
             tribunal_preempts();
         }
@@ -178,8 +195,8 @@ impl Locked {
     fn run_program(mut self, thread: ThreadId) -> Self {
         while !is_out_of_time() {
             let summary = match super::entry::guarded(|| self.kernel.step_program(thread)) {
-                Ok(Ok(true)) => continue,
-                Ok(Ok(false)) => return self,
+                Ok(Ok(keeps_processor)) if keeps_processor => continue,
+                Ok(Ok(_)) => return self,
                 Ok(Err(Stop::Unsupported(what))) => format!("not simulated: {what}"),
                 Ok(Err(Stop::Failure(why))) => why,
                 Ok(Err(stop)) => format!("a program's thread cannot continue ({stop:?})"),
@@ -194,8 +211,13 @@ impl Locked {
     /// Returns the next thread to run in our own real process, or ends the simulation if there is
     /// none. If threads of programs are ahead of it in the ready queue, this runs them first.
     fn pick(mut self) -> (Self, ThreadId) {
-        // A thread outside the simulation may hold a lock, such as one of the allocator's.
-        for _ in 0..20 {
+        // If every thread waits, a thread outside the simulation may hold a lock, such as one of
+        // the allocator's. Its wake-up would not reach the simulation, so the futexes are polled
+        // for a while before this counts as a deadlock.
+        const DEADLOCK_POLLS: u32 = 20;
+        const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+        for _ in 0..DEADLOCK_POLLS {
             loop {
                 if self.kernel.is_snapshot_due() {
                     self = self.offer_snapshot();
@@ -207,7 +229,8 @@ impl Locked {
                 }
                 self = self.run_program(next);
             }
-            std::thread::sleep(Duration::from_millis(25));
+
+            std::thread::sleep(POLL_INTERVAL);
             self.kernel.wake_changed_futexes(|address, expected| {
                 let word = std::ptr::with_exposed_provenance_mut::<u32>(address.0);
                 // SAFETY: a thread is blocked in `futex` on this word, so it is aligned and still
@@ -220,7 +243,7 @@ impl Locked {
     }
 
     /// Stops the simulation while the thread that has started it decides about a snapshot.
-    fn offer_snapshot(mut self) -> Self {
+    pub(super) fn offer_snapshot(mut self) -> Self {
         self.kernel.programs.offers.calls = self.kernel.programs.calls.len();
         let gate = self.threads[current()].gate.clone();
         drop(self);
@@ -229,7 +252,7 @@ impl Locked {
     }
 
     /// Blocks this thread until a channel is woken, or until the deadline.
-    fn wait(mut self, channels: &[Channel], deadline: Option<u64>) -> Self {
+    pub(super) fn wait(mut self, channels: &[Channel], deadline: Option<u64>) -> Self {
         self.kernel.block(current(), channels, deadline);
         self.switch()
     }
@@ -280,20 +303,24 @@ pub(super) fn run_first<T>(mut kernel: Kernel, body: impl FnOnce() -> T) -> T {
     let handle = unsafe { libc::pthread_self() };
     let simulation = Simulation { kernel, threads: vec![first], running: current(), first: handle };
     *Locked::new().0 = Some(Box::new(simulation));
-    begin(true);
+
+    let is_first = true;
+    begin(is_first);
     let result = body();
-    select(0);
+    select(REAL);
     result
 }
 
-/// Starts to simulate this thread's calls.
+/// Starts to simulate this thread's calls. A fiber shares the traps of the first thread.
 fn begin(is_first: bool) {
     let is_real = is_first || !fibers::are_on();
     if is_real && let Err(error) = super::traps::enable_on_this_thread(is_first) {
         halt(Locked::new(), Reason::Failure(format!("cannot trap raw system calls: {error}")));
     }
-    select(1);
-    THREAD_HOOK.get().into_iter().for_each(|hook| hook());
+    select(SIMULATED);
+    if let Some(hook) = THREAD_HOOK.get() {
+        hook();
+    }
 }
 
 /// A thread's start routine. `pthread_exit` unwinds through it.
@@ -325,6 +352,7 @@ pub(super) unsafe fn create(
         simulation.kernel.inherit(current(), thread);
     }
     simulation.threads.resize_with(thread + 1, RealThread::default);
+
     let gate = simulation.threads[thread].gate.clone();
     let launch = Box::into_raw(Box::new(Launch { thread, gate, routine, argument }));
     // SAFETY: the caller vouches for `handle` and `attributes`, and `run` expects this box.
@@ -341,6 +369,7 @@ pub(super) unsafe fn create(
         let error = std::io::Error::from_raw_os_error(error);
         halt(simulation, Reason::Failure(format!("the host cannot create a thread: {error}")));
     }
+
     // SAFETY: `pthread_create` has just initialized it.
     let handle = unsafe { *handle };
     simulation.threads[thread].handle = Some(handle);
@@ -349,9 +378,11 @@ pub(super) unsafe fn create(
     unsafe { libc::pthread_getcpuclockid(handle, &raw mut clock) };
     // The id of a thread's CPU clock encodes the thread's id.
     simulation.kernel.scheduler.threads[thread].host_id = !(clock >> 3);
+
+    // To the scheduler, creating a thread is a system call, after which the new one may run first.
     let is_counted = simulation.kernel.begin_call(current(), libc::SYS_clone, [0; 6]);
     if is_counted {
-        simulation = simulation.preempt(true);
+        simulation = simulation.preempt(AFTER_CALL);
     }
     steps::plan(&mut simulation, is_counted);
     0
@@ -365,21 +396,27 @@ unsafe extern "C-unwind" fn run(launch: *mut c_void) -> *mut c_void {
     // SAFETY: the caller vouches for it. The box is freed only once this thread has its turn.
     let launch = unsafe { Box::from_raw(launch.cast::<Launch>()) };
     CURRENT.set(launch.thread);
-    // glibc has made its own calls, which a fiber intercepts.
+
+    // A fiber runs only when it is its turn. The calls that glibc has made to start it were
+    // intercepted, which ends here. A real thread must first wait at its gate.
     let simulation = if fibers::are_on() {
-        fibers::select(0);
+        fibers::select(REAL);
         take_turn()
     } else {
         resume(&launch.gate)
     };
-    drop(simulation.preempt(false));
-    let (routine, argument) = (launch.routine, launch.argument);
+    drop(simulation.preempt(BEFORE_CALL));
+
+    let Launch { routine, argument, .. } = *launch;
     drop(launch);
     finish_in_round(1);
-    begin(false);
+    let is_first = false;
+    begin(is_first);
 
     if let Some(inside) = InKernel::enter() {
-        steps::plan(&mut inside.lock(), true);
+        // The start of a thread begins a stretch, as a counted call does.
+        let is_counted = true;
+        steps::plan(&mut inside.lock(), is_counted);
     }
     steps::resume();
     // SAFETY: the caller of `pthread_create` vouched for both.
@@ -410,7 +447,7 @@ fn finish_in_round(round: usize) {
 
 /// Ends this simulated thread, and wakes the next.
 fn finish() {
-    select(0);
+    select(REAL);
     let mut simulation = Locked::new();
     simulation.kernel.end_thread(current());
     let (simulation, next) = simulation.pick();
@@ -447,6 +484,7 @@ pub(crate) fn with_kernel<T>(action: impl FnOnce(&mut Kernel) -> T) -> T {
     let mut simulation = inside.lock();
     let result = super::entry::guarded(|| action(&mut simulation.kernel));
     match result {
+        // A killed thread is never scheduled again.
         Ok(_) if simulation.kernel.scheduler.threads[current()].status == Status::Killed => loop {
             simulation = simulation.switch();
         },
@@ -459,132 +497,5 @@ pub(crate) fn with_kernel<T>(action: impl FnOnce(&mut Kernel) -> T) -> T {
 pub(crate) fn settle(machine: Id) {
     if let Some(inside) = InKernel::enter() {
         drop(inside.lock().settle(machine));
-    }
-}
-
-/// Returns the nanoseconds since the simulation started, or 0 outside a simulation.
-pub fn now() -> u64 {
-    InKernel::enter().map_or(0, |inside| inside.lock().kernel.now)
-}
-
-/// Returns the machine of the calling thread, or `None` outside a simulation.
-pub fn here() -> Option<Id> {
-    InKernel::enter().map(|inside| inside.lock().machine())
-}
-
-/// Runs harness code on a thread of the code under test. The system calls that `action` makes take
-/// no virtual time, and are never preempted.
-pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
-    let shield = |shielded| {
-        let inside = InKernel::enter()?;
-        let mut simulation = inside.lock();
-        Some(std::mem::replace(
-            &mut simulation.kernel.scheduler.threads[current()].shielded,
-            shielded,
-        ))
-    };
-    let before = shield(true);
-    let result = action();
-    before.map(shield);
-    result
-}
-
-/// Returns whether a restarted process seems to depend, through a static, on a thread that its
-/// crash killed. The signs are that it waits for a lock in a static, or that it has tried to wake a
-/// killed thread.
-pub fn is_stuck_on_static() -> bool {
-    /// The value of a contended lock, in std and in glibc.
-    const CONTENDED: u32 = 2;
-    with_kernel(|kernel| {
-        let scheduler = &kernel.scheduler;
-        let waits_for_lock = |&(channel, id): &(Channel, ThreadId)| {
-            let thread = &scheduler.threads[id];
-            kernel.machines[thread.machine.0].incarnation > 0
-                && thread.futex_value == CONTENDED
-                && matches!(channel, Channel::Futex(word) if object_at(word.0).is_some())
-        };
-        scheduler.woke_killed || scheduler.waiters.iter().any(waits_for_lock)
-    })
-}
-
-/// Sets a function that runs first on each simulated thread. Only the first call has an effect.
-pub fn on_thread_start(hook: fn()) {
-    THREAD_HOOK.get_or_init(|| hook);
-}
-
-/// Blocks this thread until [`now`] reaches `time`.
-pub fn sleep_until(time: u64) {
-    let Some(inside) = InKernel::enter() else { return };
-    let simulation = inside.lock();
-    if simulation.kernel.now < time {
-        drop(simulation.wait(&[], Some(time)));
-    }
-}
-
-/// Passes the simulation to the handler of
-/// [`simulate_with_snapshots`](crate::simulate_with_snapshots), without changing its course.
-pub fn offer_snapshot() {
-    let Some(inside) = InKernel::enter() else { return };
-    let simulation = inside.lock();
-    if simulation.kernel.config.snapshots {
-        drop(simulation.offer_snapshot());
-    }
-}
-
-/// Starts a thread on a machine, and restores the machine's power.
-///
-/// # Panics
-/// If the calling thread is not part of a simulation.
-pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
-    start_with(machine, std::thread::Builder::new(), main);
-}
-
-/// Like [`start`], for a thread with settings such as a name.
-///
-/// # Panics
-/// As [`start`] does.
-pub fn start_with(machine: Id, thread: std::thread::Builder, main: impl FnOnce() + Send + 'static) {
-    with_kernel(|kernel| kernel.boot(machine));
-    SPAWN_ON.set(Some(machine));
-    drop(thread.spawn(main).expect("a failure has ended the simulation"));
-}
-
-/// Waits for a process to exit. Returns its machine, and its status if that is known. Returns
-/// `None` once [`now`] has reached the deadline.
-pub fn exited(deadline: Option<u64>) -> Option<(Id, Option<i32>)> {
-    wait_for(Channel::Exit, |_| deadline, |kernel| kernel.exits.pop_front())
-}
-
-/// Waits until a thread stops at a trigger, and returns the number in the trigger's `Action::Stop`.
-/// Stopped threads resume when a later call finds no more stops to report. Returns `None` once
-/// [`now`] has reached the deadline, or after an [`interrupt`](crate::control::interrupt).
-pub fn next_stop(deadline: impl Into<Option<u64>>) -> Option<usize> {
-    InKernel::enter()?.lock().kernel.triggers.deadline = deadline.into();
-    wait_for(
-        Channel::Stop,
-        |kernel| kernel.triggers.deadline,
-        |kernel| {
-            let stop = kernel.triggers.stops.pop_front();
-            if stop.is_none() {
-                kernel.wake_all(Channel::Resume);
-            }
-            (stop.is_some() || std::mem::take(&mut kernel.triggers.is_interrupted)).then_some(stop)
-        },
-    )?
-}
-
-fn wait_for<T>(
-    channel: Channel,
-    deadline: impl Fn(&Kernel) -> Option<u64>,
-    poll: impl Fn(&mut Kernel) -> Option<T>,
-) -> Option<T> {
-    let inside = InKernel::enter()?;
-    let mut simulation = inside.lock();
-    loop {
-        let (result, deadline) = (poll(&mut simulation.kernel), deadline(&simulation.kernel));
-        if result.is_some() || deadline.is_some_and(|deadline| simulation.kernel.now >= deadline) {
-            return result;
-        }
-        simulation = simulation.wait(&[channel], deadline);
     }
 }

@@ -1,5 +1,7 @@
 //! Finds out at which `await` a future was waiting when it was dropped.
 //!
+//! *Drop code* is the function `drop_in_place` that rustc generates for a closure or a future.
+//!
 //! The drop code of an `async` block first looks at its state. If it is suspended, the code then
 //! drops the future that it awaits, under the line of that `await`, and next its variables. So the
 //! first line that the drop code reaches names the `await`. Drop code that runs within it belongs
@@ -84,9 +86,11 @@ pub struct DroppedFuture {
 /// If this host or this build does not allow it.
 pub fn watch_drops() -> Result<(), Unwatched> {
     let inside = InKernel::enter();
-    // The two kinds of breakpoints could share a byte.
+    // A breakpoint for preemptions could share a byte with one in drop code, so those are removed.
     if let Some(mut simulation) = inside.as_ref().map(InKernel::lock) {
-        simulation.kernel.machines.iter_mut().for_each(|own| own.schedule.breakpoints = None);
+        for machine in &mut simulation.kernel.machines {
+            machine.schedule.breakpoints = None;
+        }
     }
     super::steps::disarm();
     drops::arm()
@@ -126,7 +130,9 @@ impl Hit {
 struct Node {
     /// Its `await`, if it is a suspended `async` block of the user's.
     place: Option<Line>,
+    /// The hits of the futures that it was awaiting.
     awaited: Vec<usize>,
+    /// The hits of the futures in its variables.
     held: Vec<usize>,
 }
 
@@ -179,6 +185,7 @@ impl<'a> Forest<'a> {
             held.extend(unfinished);
         }
 
+        // A future of a library has no place, and only passes its inner chains on.
         let Some(place) = &node.place else { return chains };
         if chains.is_empty() {
             chains.push(Vec::new());

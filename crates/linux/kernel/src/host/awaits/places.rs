@@ -1,5 +1,7 @@
 //! Maps the addresses in and around drop code to the user's lines.
 //!
+//! *Drop code* is the function `drop_in_place` of an `async` block, and a [`Hit`] is a call of it.
+//!
 //! rustc gives drop code the right line numbers. But in an `async` block without variables, it
 //! pairs them with the file of `drop_in_place`. So the file is taken from the block's *home*: the
 //! function that polls it, whose symbol has the block's name.
@@ -8,7 +10,7 @@
 //! address of an instruction that it wants the line of.
 
 use super::Hit;
-use crate::host::stacks::resolve;
+use crate::host::frames::{Source, resolve};
 use crate::os::executable::{Symbol, contains, for_each_symbol, suspension};
 use crate::sources::is_user_source;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +48,7 @@ pub(super) struct Places<'a> {
 }
 
 impl<'a> Places<'a> {
+    /// Finds the home of each block that a hit has found suspended.
     pub(super) fn new(package: &'a Path, hits: &[Hit]) -> Self {
         let mut places = Self {
             package,
@@ -57,26 +60,30 @@ impl<'a> Places<'a> {
 
         let suspended = hits.iter().filter(|hit| hit.state >= FIRST_SUSPENDED_STATE);
         let mut starts = BTreeSet::from_iter(suspended.map(|hit| hit.code_start));
-        starts.retain(|start| !places.at(start + 1).is_empty());
+        starts.retain(|start| !places.lines_at(start + 1).is_empty());
         for (start, Poll { name, address }) in find_polls(&starts) {
             let Some(Line { file, .. }) = places.outermost(address + 1) else { continue };
             let function = name.rsplit("::").find(|part| !part.starts_with('{'));
-            if let Some(function) = function.filter(|_| is_user_source(&file)) {
+            if let Some(function) = function
+                && is_user_source(&file)
+            {
                 places.homes.insert(start, Home { file, function: function.to_owned() });
             }
         }
         places
     }
 
-    fn at(&mut self, address: usize) -> &[Line] {
+    /// Returns the lines at a return address, innermost first.
+    fn lines_at(&mut self, address: usize) -> &[Line] {
         self.lines.entry(address).or_insert_with(|| {
             let sources = resolve(address).into_iter().filter_map(|frame| frame.source);
-            sources.map(|(file, number)| Line { file, number }).collect()
+            sources.map(|Source { file, line }| Line { file, number: line }).collect()
         })
     }
 
+    /// Returns the line at a return address in the function itself, and not in inlined code.
     fn outermost(&mut self, address: usize) -> Option<Line> {
-        self.at(address).last().cloned()
+        self.lines_at(address).last().cloned()
     }
 
     /// Returns the user's line at a return address in a hit's drop code.
@@ -86,6 +93,8 @@ impl<'a> Places<'a> {
             return Some(line);
         }
 
+        // A line in the file of `drop_in_place` that is not that function's own has the user's line
+        // number with the wrong file.
         let entry = self.outermost(hit.code_start + 1)?;
         let Home { file, .. } = self.homes.get(&hit.code_start)?;
         (line.file == entry.file && line != entry).then(|| Line { file: file.clone(), ..line })
@@ -112,6 +121,8 @@ impl<'a> Places<'a> {
         self.awaits[&key].clone()
     }
 
+    /// Takes the `await` from the lines that the drop code has run through, or else from the debug
+    /// information of the block's type.
     fn find_await(&mut self, hit: &Hit) -> Option<Line> {
         let offsets = hit.steps.iter().take_while(|offset| **offset != 0);
         let addresses = offsets.map(|offset| hit.code_start + *offset as usize + 1);
@@ -126,6 +137,7 @@ impl<'a> Places<'a> {
         }
 
         // If the awaited future needs no drop, the code goes straight to the end of a scope.
+        // Without even a line for its start, there is no debug information to read.
         self.outermost(hit.code_start + 1)?;
         let declared =
             suspension(hit.code_start, hit.state).map(|(file, number)| Line { file, number });
@@ -136,7 +148,7 @@ impl<'a> Places<'a> {
     /// the branch that names the dropped future's function, if one does.
     pub(super) fn dropper(&mut self, hit: &Hit) -> Option<Line> {
         let line = hit.callers().find_map(|address| {
-            self.at(address).iter().find(|line| is_user_source(&line.file)).cloned()
+            self.lines_at(address).iter().find(|line| is_user_source(&line.file)).cloned()
         })?;
 
         let Some(home) = self.homes.get(&hit.code_start) else { return Some(line) };
@@ -153,7 +165,9 @@ impl<'a> Places<'a> {
 /// If some lines begin with a `select!`, returns the index of its branch that has this call.
 fn branch_offset<'a>(lines: impl Iterator<Item = &'a str>, call: &str) -> Option<usize> {
     let mut lines = lines.take(MAX_SELECT_LINES).peekable();
-    lines.peek().filter(|first| first.contains("select!"))?;
+    if !lines.peek()?.contains("select!") {
+        return None;
+    }
     lines.position(|line| line.split_once("=>").is_some_and(|(future, _)| future.contains(call)))
 }
 

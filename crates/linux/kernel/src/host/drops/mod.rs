@@ -63,10 +63,12 @@ static RECORDING: Mutex<Recording> = Mutex::new(Recording {
     hit_count: 0,
 });
 
-/// A thread's way through the function of a hit.
+/// The progress of a thread that is single-stepped through the function of a hit.
 #[derive(Clone, Copy)]
 struct Followed {
+    /// The index in [`Recording::hits`].
     hit: usize,
+    /// The number of instructions that have been recorded.
     steps: usize,
     /// The step after which `rax` has the block's state.
     state_step: Option<usize>,
@@ -87,8 +89,12 @@ pub(super) fn arm() -> Result<(), Unwatched> {
     }
 
     let recording = &mut *recording();
-    if recording.function_count == 0 {
-        recording.find_functions().inspect_err(|_| recording.function_count = 0)?;
+    if recording.function_count == 0
+        && let Err(why) = recording.find_functions()
+    {
+        // The functions that were found are not writable, so `take_hits` must not touch them.
+        recording.function_count = 0;
+        return Err(why);
     }
 
     steps::install_handler();
@@ -123,6 +129,7 @@ impl Recording {
     /// Fills the table, and makes its functions writable.
     fn find_functions(&mut self) -> Result<(), Unwatched> {
         let has_lines = for_each_symbol(|Symbol { name, addresses, initial }| {
+            // Only a static has initial bytes.
             if initial.is_none() && self.function_count < MAX_FUNCTIONS && drops_a_closure(name) {
                 let code = std::ptr::with_exposed_provenance::<u8>(addresses.start);
                 // SAFETY: the executable's code is readable.
@@ -243,6 +250,7 @@ pub(super) fn on_step(context: &ucontext_t) -> Option<bool> {
     let code = unsafe {
         std::slice::from_raw_parts(std::ptr::with_exposed_provenance::<u8>(address), end - address)
     };
+    // Drop code chooses what to drop by its block's state, which is the first byte that it loads.
     if loads_a_byte(code) {
         followed.state_step.get_or_insert(followed.steps);
     }
@@ -252,6 +260,7 @@ pub(super) fn on_step(context: &ucontext_t) -> Option<bool> {
 
 /// Returns whether some code begins with `movzx eax, byte ptr […]`.
 fn loads_a_byte(code: &[u8]) -> bool {
+    /// The bits of the ModRM byte that name the register, which are 0 for `eax`.
     const DESTINATION: u8 = 0b0011_1000;
     matches!(code, [0x0f, 0xb6, operands, ..] if operands & DESTINATION == 0)
 }

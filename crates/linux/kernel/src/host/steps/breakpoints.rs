@@ -3,6 +3,11 @@
 //! The rules of [stepping](super) hold here too: no thread stops in a library, or after the harness
 //! has taken a lock. The handler's own code can have breakpoints, and passes them like any thread
 //! that is not simulated.
+//!
+//! A *site* is an atomic instruction with a breakpoint (see [`code`](crate::os::code)), and its
+//! *stub* is a copy of it that can run instead. A *hit* is a thread's arrival at a site. It is
+//! *idle* if the thread may not stop there. Each hit costs a signal, so a machine's schedule has a
+//! *budget* for its breakpoints, and they are removed once all budgets are spent.
 
 use super::{OWN_CODE, spins, stubs};
 use crate::host::threads::{InKernel, Locked, current};
@@ -19,8 +24,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// All machines share the code, so the hits of the others cost time too. This many end the case's
-/// breakpoints.
+/// The number of idle hits after which a case's breakpoints are removed. All machines share the
+/// code, so even those without a budget hit the breakpoints, and slow the run down.
 const MAX_IDLE_HITS: u32 = 30_000;
 
 /// The executable's code, unless the host allows no breakpoints in it.
@@ -32,14 +37,16 @@ static IDLE_HITS: AtomicU32 = AtomicU32::new(0);
 
 /// A preemption that is due after the instruction of a stub.
 struct Pending {
-    /// The address of the stub's breakpoint, and that of the instruction after the site.
+    /// The address of the stub's breakpoint.
     trap: usize,
+    /// The address of the instruction after the site.
     next: u64,
     preemption: Preemption,
 }
 
 thread_local! {
     // As in `threads`, none of these has a destructor.
+    /// Whether `on_invalid` is running, whose own hits must only be passed through.
     static IS_HANDLING: Cell<bool> = const { Cell::new(false) };
     /// Whether the harness may have taken a lock since the last system call.
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
@@ -58,7 +65,8 @@ pub(super) fn update(simulation: &mut Locked) {
     IS_QUIET.set(false);
     let machine = simulation.machine();
     if IS_ARMED.load(Relaxed) {
-        // The harness's own calls differ in a run from a snapshot.
+        // Each call costs one unit, except the harness's own, which differ in a run from a
+        // snapshot.
         charge(simulation, u32::from(machine != Id::TEST));
     } else if simulation.kernel.machines[machine.0].schedule.breakpoints.is_some()
         && simulation.kernel.wants_breakpoints(current())
@@ -67,6 +75,8 @@ pub(super) fn update(simulation: &mut Locked) {
     }
 }
 
+/// Sets the breakpoints. If the executable cannot be patched, notes that its machine has code that
+/// was not watched.
 fn arm(simulation: &mut Locked) {
     let may_arm = traps::are_enabled() && OWN_CODE.get().is_some_and(Option::is_some);
     if may_arm && CODE.get_or_init(load).is_some() {
@@ -114,7 +124,7 @@ fn load() -> Option<Mutex<Code>> {
     is_filled.then(|| Mutex::new(Code::new(vec![part])))
 }
 
-/// Handles `SIGILL`. Until it has set `IS_HANDLING`, it must use no atomic.
+/// Handles `SIGILL`. Until it has set `IS_HANDLING`, it must use no atomic, which could be a site.
 ///
 /// # Safety
 /// Only the real kernel may call it.
@@ -124,6 +134,7 @@ unsafe extern "C" fn on_invalid(_: c_int, _: *mut siginfo_t, context: *mut c_voi
     let address = context.uc_mcontext.gregs[REG_RIP as usize] as usize;
     let stub = stubs::stub_for(address);
 
+    // A thread whose calls are real is never preempted, and only runs the stub.
     let inside = (!IS_HANDLING.get()).then(InKernel::enter).flatten();
     let Some(inside) = inside else {
         return match stub {
@@ -184,7 +195,8 @@ fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
     let hit = may_stop.then(|| code.hit(&site, &registers, &CheckedMemory)).flatten();
     drop(code);
 
-    // A traced run has more of the harness's hits, so those must not count like the others.
+    // A traced run has more idle hits, in the harness's code. If those cost budget, tracing would
+    // change the run. So they are free, until there are so many that all budgets are ended.
     if hit.is_none() {
         let is_too_slow = IDLE_HITS.fetch_add(1, Relaxed) >= MAX_IDLE_HITS;
         charge(&mut simulation, if is_too_slow { u32::MAX } else { 0 });

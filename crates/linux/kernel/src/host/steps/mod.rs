@@ -1,5 +1,9 @@
 //! Preempts a closure's thread between two instructions: at [`breakpoints`], or by single steps.
 //!
+//! A *closure* is Rust code under test that runs in our own process. A *stretch* is what its thread
+//! runs from one system call to the next, and a *stop* is an instruction of a stretch at which the
+//! schedule preempts it. See [`Stretch`](crate::os::child::Stretch).
+//!
 //! With the processor's *trap flag* set, each instruction raises `SIGTRAP`. The handler counts it,
 //! and at a stop it switches threads as a system call would. The simulated kernel lives in the same
 //! process and uses the same allocator, so these rules keep that sound and repeatable:
@@ -8,7 +12,7 @@
 //!   in `malloc` or the dynamic loader, and the state of the heap moves no stop.
 //! - Nothing is stepped if the executable has an allocator of its own.
 //! - Stepping ends where the harness takes a lock. See [`end_stepping`].
-//! - A stopped thread has its rivals checked for [spinning](spins).
+//! - A stopped thread may hold a spin lock, so the running one is checked for [spinning](spins).
 
 mod breakpoints;
 mod spins;
@@ -18,7 +22,7 @@ pub(super) use breakpoints::disarm;
 pub(super) use spins::{SPIN_CHECK_INTERVAL, check_for_spinning};
 
 use super::threads::{InKernel, Locked, current};
-use super::{drops, stacks};
+use super::{call_sites, drops};
 use crate::machine::Point;
 use crate::os::child::Opcode;
 use crate::os::memory::CheckedMemory;
@@ -37,11 +41,14 @@ const LONGEST_VISIT: u32 = 1500;
 /// The addresses of the executable's code, or `None` if this process cannot be stepped.
 static OWN_CODE: OnceLock<Option<Range<u64>>> = OnceLock::new();
 
+/// Whether a thread is single-stepped through its stretch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
+    /// It runs at full speed.
     Free,
-    /// It was stepped until it entered the kernel.
+    /// It was stepped until it entered the kernel. The stretch goes on if the call is not counted.
     Suspended,
+    /// Each of its instructions raises `SIGTRAP`.
     Stepped,
 }
 
@@ -76,6 +83,7 @@ pub fn stepping_gap() -> Option<&'static str> {
     steppable_code().err()
 }
 
+/// Returns the addresses of the executable's code, or the reason why it cannot be stepped.
 fn steppable_code() -> Result<Range<u64>, &'static str> {
     if !raw::has_user_dispatch() {
         return Err("preempting there needs Syscall User Dispatch");
@@ -86,6 +94,7 @@ fn steppable_code() -> Result<Range<u64>, &'static str> {
     )
 }
 
+/// Returns the executable's program headers.
 fn headers() -> &'static [libc::Elf64_Phdr] {
     // SAFETY: Linux passes the address and the number of the executable's headers, which stay
     // mapped and never change.
@@ -162,6 +171,7 @@ pub(super) fn plan(simulation: &mut Locked, is_counted: bool) {
     if may_step { continue_stretch(simulation) } else { MODE.set(Mode::Free) }
 }
 
+/// Steps this thread if its stretch has a stop left, and lets it run freely otherwise.
 fn continue_stretch(simulation: &mut Locked) {
     x86::prepare();
     simulation.kernel.plan_stretch(current());
@@ -179,8 +189,8 @@ pub(super) fn resume() {
     }
 }
 
-/// Notes that a system call has trapped. Unlike a function of the C library, it takes no step in
-/// the kernel.
+/// Suspends the stepping for a trapped system call. A call through the C library needs no such
+/// help: it enters the simulated kernel with the trap flag set, so `on_step` suspends it.
 pub(super) fn enter_trap() {
     MODE.set(if MODE.get() == Mode::Stepped { Mode::Suspended } else { Mode::Free });
 }
@@ -215,6 +225,8 @@ unsafe extern "C" fn on_step(_: c_int, info: *mut siginfo_t, context: *mut c_voi
 
     let inside = InKernel::enter();
     let errno = raw::errno();
+
+    // `drops` shares this signal. It returns `None` for a trap that is not its own.
     let in_drop_code = match code {
         libc::TRAP_TRACE => drops::on_step(context),
         // Any other breakpoint is one of the code under test, which is fatal by default.
@@ -223,7 +235,9 @@ unsafe extern "C" fn on_step(_: c_int, info: *mut siginfo_t, context: *mut c_voi
 
     let goes_on = in_drop_code.unwrap_or_else(|| match (&inside, MODE.get()) {
         (Some(inside), Mode::Stepped) => step(inside, context),
+        // Outside a stretch, only a check for spinning steps a thread.
         (Some(inside), _) => spins::step(inside, context),
+        // The thread is already in the simulated kernel, which is never stepped.
         (None, mode) => {
             MODE.set(if mode == Mode::Stepped { Mode::Suspended } else { mode });
             false
@@ -259,12 +273,14 @@ fn step(inside: &InKernel, context: &mut ucontext_t) -> bool {
     // SAFETY: the address is in the executable's code, which is readable, and `Opcode::of` stays
     // within the instruction there.
     let opcode = is_own.then(|| Opcode::of(|offset| unsafe { *code.add(offset) }));
+    // The stretch ends after too long a visit to a library, or at an `Opcode::Barrier`.
     let Some(opcode @ (Opcode::Plain | Opcode::Repeated | Opcode::Atomic)) = opcode else {
         stretch.end_within(0);
         MODE.set(Mode::Free);
         return false;
     };
 
+    // A stop is either after a number of steps, or at an atomic instruction.
     stretch.steps += 1;
     ALLOWANCE.set(ALLOWANCE.get() - 1);
     if opcode != Opcode::Atomic && ALLOWANCE.get() > 0 {
@@ -283,7 +299,8 @@ fn step(inside: &InKernel, context: &mut ucontext_t) -> bool {
     MODE.get() == Mode::Stepped
 }
 
-/// Leaves only one round of the next instruction, if that is a repeated one.
+/// Emulates all but the last round of the next instruction, if that is one such as `rep movsb`.
+/// Each round would otherwise raise a signal.
 fn hasten_string(context: &mut ucontext_t) {
     let words = &mut context.uc_mcontext.gregs;
     let code = std::ptr::with_exposed_provenance::<u8>(words[REG_RIP as usize] as usize);
@@ -299,8 +316,8 @@ fn hasten_string(context: &mut ucontext_t) {
 /// Lets others run, once this thread has been preempted between two instructions. `logged` is the
 /// length of the log before that.
 fn give_way(simulation: Locked, logged: usize) -> Locked {
-    stacks::remember(&simulation.kernel, logged);
-    stacks::remember_stop(&simulation.kernel);
+    call_sites::remember(&simulation.kernel, logged);
+    call_sites::remember_stop(&simulation.kernel);
     super::threads::tribunal_preempts();
     spins::switch(simulation)
 }

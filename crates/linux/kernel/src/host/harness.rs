@@ -1,0 +1,153 @@
+//! The functions with which the harness starts machines, waits, and reads the simulation's state.
+//!
+//! The *harness* is Tribunal's own code that drives a test. It runs on simulated
+//! [threads](super::threads), and enters the simulated kernel directly, without a system call.
+//! Times are in nanoseconds since the simulation started.
+
+use super::frames::object_at;
+use super::threads::{InKernel, SPAWN_ON, THREAD_HOOK, current, with_kernel};
+use crate::id::{Id, ThreadId};
+use crate::scheduler::Channel;
+use crate::state::Kernel;
+
+/// Returns the nanoseconds since the simulation started, or 0 outside a simulation.
+pub fn now() -> u64 {
+    InKernel::enter().map_or(0, |inside| inside.lock().kernel.now)
+}
+
+/// Returns the machine of the calling thread, or `None` outside a simulation.
+pub fn here() -> Option<Id> {
+    InKernel::enter().map(|inside| inside.lock().machine())
+}
+
+/// Runs harness code on a thread of the code under test. The system calls that `action` makes take
+/// no virtual time, and are never preempted.
+pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
+    // Returns the previous setting, or `None` outside a simulation.
+    let shield = |shielded| {
+        let inside = InKernel::enter()?;
+        let mut simulation = inside.lock();
+        Some(std::mem::replace(
+            &mut simulation.kernel.scheduler.threads[current()].shielded,
+            shielded,
+        ))
+    };
+    let before = shield(true);
+    let result = action();
+    if let Some(before) = before {
+        shield(before);
+    }
+    result
+}
+
+/// Returns whether a restarted process seems to depend, through a static, on a thread that its
+/// crash killed. The signs are that it waits for a lock in a static, or that it has tried to wake a
+/// killed thread.
+pub fn is_stuck_on_static() -> bool {
+    /// The value of a contended lock, in std and in glibc.
+    const CONTENDED: u32 = 2;
+    with_kernel(|kernel| {
+        let scheduler = &kernel.scheduler;
+        let waits_for_lock = |&(channel, id): &(Channel, ThreadId)| {
+            let thread = &scheduler.threads[id];
+            kernel.machines[thread.machine.0].incarnation > 0
+                && thread.futex_value == CONTENDED
+                && matches!(channel, Channel::Futex(word) if object_at(word.0).is_some())
+        };
+        scheduler.woke_killed || scheduler.waiters.iter().any(waits_for_lock)
+    })
+}
+
+/// Sets a function that runs first on each simulated thread. Only the first call has an effect.
+pub fn on_thread_start(hook: fn()) {
+    THREAD_HOOK.get_or_init(|| hook);
+}
+
+/// Blocks this thread until [`now`] reaches `time`.
+pub fn sleep_until(time: u64) {
+    let Some(inside) = InKernel::enter() else { return };
+    let simulation = inside.lock();
+    if simulation.kernel.now < time {
+        drop(simulation.wait(&[], Some(time)));
+    }
+}
+
+/// Passes the simulation to the handler of
+/// [`simulate_with_snapshots`](crate::simulate_with_snapshots), without changing its course.
+pub fn offer_snapshot() {
+    let Some(inside) = InKernel::enter() else { return };
+    let simulation = inside.lock();
+    if simulation.kernel.config.snapshots {
+        drop(simulation.offer_snapshot());
+    }
+}
+
+/// Starts a thread on a machine, and restores the machine's power.
+///
+/// # Panics
+/// If the calling thread is not part of a simulation.
+pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
+    start_with(machine, std::thread::Builder::new(), main);
+}
+
+/// Like [`start`], for a thread with settings such as a name.
+///
+/// # Panics
+/// As [`start`] does.
+pub fn start_with(machine: Id, thread: std::thread::Builder, main: impl FnOnce() + Send + 'static) {
+    with_kernel(|kernel| kernel.boot(machine));
+    SPAWN_ON.set(Some(machine));
+    drop(thread.spawn(main).expect("a failure has ended the simulation"));
+}
+
+/// Waits for a process to exit. Returns its machine, and its status if that is known. Returns
+/// `None` once [`now`] has reached the deadline.
+pub fn exited(deadline: Option<u64>) -> Option<(Id, Option<i32>)> {
+    wait_for(Channel::Exit, |_| deadline, |kernel| kernel.exits.pop_front())
+}
+
+/// Waits until a thread stops at a trigger, and returns the number in the trigger's `Action::Stop`.
+/// Stopped threads resume when a later call finds no more stops to report. Returns `None` once
+/// [`now`] has reached the deadline, or after an [`interrupt`](crate::control::interrupt).
+pub fn next_stop(deadline: impl Into<Option<u64>>) -> Option<usize> {
+    InKernel::enter()?.lock().kernel.triggers.deadline = deadline.into();
+    let wakeup = wait_for(Channel::Stop, |kernel| kernel.triggers.deadline, poll_stop)?;
+    match wakeup {
+        Wakeup::Stop(number) => Some(number),
+        Wakeup::Interrupted => None,
+    }
+}
+
+/// Why [`next_stop`] returns before its deadline.
+enum Wakeup {
+    Stop(usize),
+    Interrupted,
+}
+
+/// Takes the next stop. If none is left, resumes the stopped threads and looks for an interrupt.
+fn poll_stop(kernel: &mut Kernel) -> Option<Wakeup> {
+    if let Some(number) = kernel.triggers.stops.pop_front() {
+        return Some(Wakeup::Stop(number));
+    }
+    kernel.wake_all(Channel::Resume);
+    std::mem::take(&mut kernel.triggers.is_interrupted).then_some(Wakeup::Interrupted)
+}
+
+/// Waits on a channel until `poll` has a result. Returns `None` at the deadline, or outside a
+/// simulation. The deadline is read anew each time, because a snapshot's handler can move it.
+fn wait_for<T>(
+    channel: Channel,
+    deadline: impl Fn(&Kernel) -> Option<u64>,
+    poll: impl Fn(&mut Kernel) -> Option<T>,
+) -> Option<T> {
+    let inside = InKernel::enter()?;
+    let mut simulation = inside.lock();
+    loop {
+        let result = poll(&mut simulation.kernel);
+        let deadline = deadline(&simulation.kernel);
+        if result.is_some() || deadline.is_some_and(|deadline| simulation.kernel.now >= deadline) {
+            return result;
+        }
+        simulation = simulation.wait(&[channel], deadline);
+    }
+}
