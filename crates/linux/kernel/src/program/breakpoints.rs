@@ -2,6 +2,11 @@
 //!
 //! A breakpoint is an `int3` in place of a site's first byte. Only one thread runs at a time, so
 //! nothing is missed while that byte is back for a single step.
+//!
+//! A *site* is an atomic instruction, at which threads can meet: see [`code`](crate::os::code). A
+//! process gets its breakpoints when its machine's schedule asks for them, and loses them for good
+//! once their budget is spent. Code is *opaque* if it could not get breakpoints, which is noted for
+//! its machine.
 
 use crate::errno::{SysResult, unsupported};
 use crate::id::{Ino, ThreadId};
@@ -28,6 +33,7 @@ const OWN_CODE: &str = "a program that protects its own code, which has breakpoi
 pub(crate) struct Patches {
     /// By the id of each address space that has had any.
     spaces: Map<u64, Patched>,
+    /// The files that have been scanned for sites, with `None` for those that could not be.
     binaries: Map<Ino, Option<Arc<Binary>>>,
 }
 
@@ -40,10 +46,19 @@ struct Patched {
 
 /// How a thread has left a site.
 pub(crate) enum Departure {
+    /// It can run on.
     Free,
+    /// It has been preempted, before or after the instruction.
     Preempted,
     /// The instruction has raised a signal.
     Faulted(Trap),
+}
+
+/// What [`patch`] does to the sites.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Arm,
+    Disarm,
 }
 
 impl Patches {
@@ -74,7 +89,8 @@ impl Kernel {
         if let Some(Patched { code, is_armed }) = self.programs.patches.spaces.get_mut(&space) {
             if !are_live && std::mem::take(is_armed) {
                 for part in &code.parts {
-                    _ = patch(&real, part, false);
+                    // The program may have unmapped this code, and then nothing is left to restore.
+                    _ = patch(&real, part, Change::Disarm);
                 }
             }
         } else if self.wants_breakpoints(thread) {
@@ -82,7 +98,7 @@ impl Kernel {
             let machine = self.scheduler.threads[thread].machine;
             for part in &code.parts {
                 self.machines[machine.0].watched.has_opaque_code |=
-                    patch(&real, part, true).is_err();
+                    patch(&real, part, Change::Arm).is_err();
             }
             self.programs.patches.spaces.insert(space, Patched { code, is_armed: true });
         }
@@ -96,14 +112,18 @@ impl Kernel {
         let maps = self.programs.task(thread).real.maps();
 
         let mut parts = Vec::new();
-        for (addresses, offset) in maps.lines().filter_map(private_code) {
+        for CodeMap { addresses, offset } in maps.lines().filter_map(CodeMap::parse) {
             let start = addresses.start as usize;
             let library = self.maps_within(start..start + 1).next().map(|map| map.inode);
-            // Besides the executable, only the dynamic linker and the loader were not mapped.
-            let inode = library.or(executable.filter(|_| start < LINKER.start));
-            let Some(inode) = inode else { continue };
+            // The program has mapped its libraries itself. Code that it has not mapped is its
+            // executable, or from `LINKER` on, the dynamic linker or the loader, which are skipped.
+            let inode = match (library, executable) {
+                (Some(library), _) => library,
+                (None, Some(executable)) if start < LINKER.start => executable,
+                (None, _) => continue,
+            };
 
-            let binary = self.binary(inode);
+            let binary = self.open_binary(inode);
             let is_opaque = library.is_none() && binary.as_ref().is_none_or(|own| own.is_opaque());
             self.machines[machine.0].watched.has_opaque_code |= is_opaque;
             parts.extend(binary.and_then(|binary| Mapped::new(binary, addresses, offset)));
@@ -111,9 +131,11 @@ impl Kernel {
         parts
     }
 
-    fn binary(&mut self, inode: Ino) -> Option<Arc<Binary>> {
+    /// Returns a file with its sites, which are looked up only once.
+    fn open_binary(&mut self, inode: Ino) -> Option<Arc<Binary>> {
         let open = || {
-            let file = self.fs[inode].file().ok()?.backing(false).ok()?;
+            let may_write = false;
+            let file = self.fs[inode].file().ok()?.backing(may_write).ok()?;
             Binary::open(&file.into(), Owner::Program).map(Arc::new)
         };
         self.programs.patches.binaries.entry(inode).or_insert_with(open).clone()
@@ -136,6 +158,8 @@ impl Kernel {
         let address = registers.next_instruction().0 as u64 - 1;
         registers.jump(Addr(address as usize));
         let Some(site) = code.site_at(address) else {
+            // In known code, this `int3` is the program's own. Elsewhere it may be one of ours that
+            // the program has copied, and the byte that it replaces is lost.
             let is_own = code.parts.iter().any(|part| part.addresses.contains(&address));
             return if is_own { Ok(false) } else { unsupported(COPIED_CODE) };
         };
@@ -205,19 +229,32 @@ impl Kernel {
     }
 }
 
-/// Returns the addresses and the file's offset in a line of `/proc/self/maps`, if it is for code.
-fn private_code(line: &str) -> Option<(Range<u64>, u64)> {
-    let number = |text| u64::from_str_radix(text, 16).ok();
-    let [addresses, "r-xp", offset, _, inode] = *Vec::from_iter(line.split(' ')).first_chunk()?
-    else {
-        return None;
-    };
-    let (start, end) = addresses.split_once('-').filter(|_| inode != "0")?;
-    Some((number(start)?..number(end)?, number(offset)?))
+/// A private map of a file's code.
+struct CodeMap {
+    addresses: Range<u64>,
+    /// The position in the file of the first address.
+    offset: u64,
+}
+
+impl CodeMap {
+    /// Parses a line of `/proc/self/maps`. Returns `None` for any other kind of map.
+    fn parse(line: &str) -> Option<Self> {
+        let number = |text| u64::from_str_radix(text, 16).ok();
+        let [addresses, mode, offset, _device, inode] =
+            *Vec::from_iter(line.split(' ')).first_chunk()?;
+        let is_anonymous = inode == "0";
+        if mode != "r-xp" || is_anonymous {
+            return None;
+        }
+
+        let (start, end) = addresses.split_once('-')?;
+        Some(Self { addresses: number(start)?..number(end)?, offset: number(offset)? })
+    }
 }
 
 /// Sets or removes the breakpoints in some code. It is writable for as long as it has any.
-fn patch(real: &child::Thread, part: &Mapped, arms: bool) -> SysResult<()> {
+fn patch(real: &child::Thread, part: &Mapped, change: Change) -> SysResult<()> {
+    let arms = change == Change::Arm;
     let Range { start, end } = part.addresses;
     let protect = |access: i32| {
         let arguments = [start as usize, (end - start) as usize, access as usize, 0, 0, 0];
@@ -229,6 +266,7 @@ fn patch(real: &child::Thread, part: &Mapped, arms: bool) -> SysResult<()> {
     }
     protect(libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC)?;
 
+    // Each access to the process is a system call, so a page's sites are patched together.
     let mut bytes = [0; PAGE];
     for sites in sites.chunk_by(|a, b| a.address as usize / PAGE == b.address as usize / PAGE) {
         let page = Addr(sites[0].address as usize / PAGE * PAGE);

@@ -1,7 +1,12 @@
 //! Loads an executable into a new real process.
+//!
+//! `execve` does not reuse the caller's real process. A new one starts as the loader, and gets the
+//! executable, its dynamic linker and the initial stack that Linux would give it. Only then is the
+//! simulated process moved over to it, so a call that fails to load leaves the caller running.
 
 use super::registers::{self, Registers};
 use super::signals::SignalStack;
+use super::{Process, READ_TIME, thread_name};
 use crate::credentials::Credentials;
 use crate::descriptor::{Kind, OpenFile};
 use crate::elf::{Elf, Loaded};
@@ -43,12 +48,20 @@ pub(super) struct Launched {
     pub(super) name: [u8; 16],
 }
 
+/// A file that may be executed.
+struct Executable<'a> {
+    inode: Ino,
+    file: &'a mut File,
+}
+
 impl Kernel {
-    /// Looks up a file that is to be executed.
-    fn executable(&mut self, here: Id, path: &[u8]) -> SysResult<(Ino, &mut File)> {
+    /// Looks up a file that is to be executed. As on Linux, it must not be open for writing.
+    fn find_executable(&mut self, here: Id, path: &[u8]) -> SysResult<Executable<'_>> {
         let start = self.origin(here, path)?;
-        let inode = self.find(here, start, path, true)?;
+        let follows_link = true;
+        let inode = self.find(here, start, path, follows_link)?;
         self.permit(inode, libc::X_OK)?;
+
         let writes = |file: &OpenFile| {
             matches!(file.kind, Kind::Inode(handle) if handle.inode == inode)
                 && matches!(file.flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
@@ -56,8 +69,9 @@ impl Kernel {
         if self.descriptors.files().any(|(_, file)| file.machine == here && writes(file)) {
             return fail(libc::ETXTBSY);
         }
+
         self.fs.note_input(inode);
-        self.fs[inode].file().map(|file| (inode, file)).or(fail(libc::EACCES))
+        self.fs[inode].file().map(|file| Executable { inode, file }).or(fail(libc::EACCES))
     }
 
     /// Fails with `ETXTBSY` if a process on the machine is executing a file.
@@ -74,13 +88,17 @@ impl Kernel {
         const MAX_LINE: u64 = 256;
         let mut path = path.to_vec();
         for _ in 0..=MAX_INTERPRETERS {
-            let (inode, file) = self.executable(here, &path)?;
+            let Executable { inode, file } = self.find_executable(here, &path)?;
             let start = file.read(0, MAX_LINE)?;
             let Some(script) = start.strip_prefix(b"#!") else {
                 let elf = Elf::parse(file)?;
-                (image.executable, image.inode) = (self.fs.path(inode), Some(inode));
+                image.executable = self.fs.path(inode);
+                image.inode = Some(inode);
                 return Ok(elf);
             };
+
+            // With `#!/bin/sh -e`, `script a` becomes `/bin/sh -e PATH a`. All that follows the
+            // interpreter is one argument.
             let line = script.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
             // A virtual environment's scripts name their interpreter by its path on the host.
             let line = self.portable(OsStr::from_bytes(line));
@@ -100,36 +118,41 @@ impl Kernel {
         path: &[u8],
         mut image: Image,
     ) -> SysResult<Launched> {
-        let strings = image.arguments.iter().chain(&image.environment);
-        if strings.map(|string| string.len() + 9).sum::<usize>() > STACK.len() / 4 {
-            return fail(libc::E2BIG);
-        }
+        check_argument_size(&image)?;
+
         let elf = self.read_executable(here, path, &mut image)?;
         let musl = format!("/ld-musl-{ARCH}.so.1");
         let is_musl = |path: &Vec<u8>| path.ends_with(musl.as_bytes());
         image.has_libc_linker = self.container().is_some() && elf.interpreter.iter().any(is_musl);
-        let linker =
-            elf.interpreter.as_ref().map(|path| Elf::parse(self.executable(here, path)?.1));
-        let linker = linker.transpose()?;
-        let (real, id) = (Arc::new(child::Thread::launch()?), self.programs.next_space());
-        let space = Arc::new(Space::new(id));
+        let linker = match &elf.interpreter {
+            Some(path) => Some(Elf::parse(self.find_executable(here, path)?.file)?),
+            None => None,
+        };
+
+        let real = Arc::new(child::Thread::launch()?);
+        let space = Arc::new(Space::new(self.programs.next_space()));
         let memory = Remote::new(real.clone(), space.clone());
         let program = elf.load(&memory, EXECUTABLE)?;
         let linker = linker.map(|linker| linker.load(&memory, LINKER.start)).transpose()?;
+
+        // These are the 16 bytes of `AT_RANDOM`.
         let mut rng = self.machines[here.0].rng(self.config.seed, Purpose::Program);
         let random = [rng.bits().to_le_bytes(), rng.bits().to_le_bytes()].concat();
-        let (pid, file) = (self.pid(here), image.inode.expect("it has been read"));
+
+        let pid = self.pid(here);
+        let file = image.inode.expect("it has been read");
         let is_confined = self.resources(here, pid).no_new_privileges;
         let who =
             self.credentials().after_exec(self.fs[file].owner, self.fs[file].mode, is_confined);
+
         let stack = build_stack(&mut image, path, &random, &program, linker.as_ref(), &who);
         let top = STACK.end - stack.len();
         memory.map_zeros(STACK, libc::PROT_READ | libc::PROT_WRITE)?;
         memory.write(Addr(top), &stack)?;
+
         let registers = Registers::at_entry(&real.context(), linker.unwrap_or(program).entry, top);
-        let mut name = [0; 16];
-        let file_name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
-        name[..15].iter_mut().zip(file_name).for_each(|(to, byte)| *to = *byte);
+        let name = thread_name(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        // The credentials change last, when nothing can fail any more.
         self.set_credentials(pid, who);
         Ok(Launched { real, registers, space, image: Arc::new(image), name })
     }
@@ -138,6 +161,8 @@ impl Kernel {
     pub(crate) fn exec(&mut self, thread: ThreadId, path: &[u8], image: Image) -> SysResult<()> {
         let here = self.scheduler.threads[thread].machine;
         let Launched { real, registers, space, image, name } = self.launch(here, path, image)?;
+
+        // Robust mutexes are in the old memory, so they are released before that is replaced.
         let pid = self.programs.task(thread).pid;
         self.end_aio(pid);
         for other in self.programs.process(pid).threads.clone() {
@@ -147,29 +172,66 @@ impl Kernel {
                 self.hand_over_children(pid, other);
             }
         }
+
+        // The caller becomes the main thread. The old real process ends with its last `Thread`.
         let task = self.programs.task(thread);
-        (task.tid, task.real, task.registers, task.name) = (task.pid, real, registers, name);
-        (task.clear_tid, task.signal_stack) = (Addr(0), SignalStack::DISABLED);
+        task.tid = task.pid;
+        task.real = real;
+        task.registers = registers;
+        task.name = name;
+        task.clear_tid = Addr(0);
+        task.signal_stack = SignalStack::DISABLED;
         task.saved_vectors.clear();
+
         let process = self.programs.process(pid);
-        (process.space, process.image, process.suspends_parent) = (space, image, false);
-        process.actions.retain(|_, action| action.handler == libc::SIG_IGN);
-        let ignore = Action { handler: libc::SIG_IGN, ..Action::default() };
-        process.actions.values_mut().for_each(|action| *action = ignore);
-        (process.has_executed, process.resources.dumpable, process.resources.barriers) =
-            (true, true, 0);
-        (process.resources.keeps_capabilities, process.read_time) = (false, super::READ_TIME);
-        process.is_loading = true;
+        process.replace_program(space, image);
         let parent = process.parent;
+
+        // The timers of `setitimer` have negative ids, and survive.
         self.delete_timers(pid, |id| id >= 0);
         self.close_on_exec(pid);
         self.release_program_maps(pid);
+        // The parent may be suspended in `vfork`.
         self.wake_all(Channel::Children(parent));
         self.limit_memory(pid)
     }
 }
 
+impl Process {
+    /// Switches to a new program, and resets the attributes that do not survive `execve`.
+    fn replace_program(&mut self, space: Arc<Space>, image: Arc<Image>) {
+        self.space = space;
+        self.image = image;
+        self.suspends_parent = false;
+        self.has_executed = true;
+        self.is_loading = true;
+        self.read_time = READ_TIME;
+
+        // The handlers are gone with their code. Ignored signals stay ignored, without flags.
+        self.actions.retain(|_, action| action.handler == libc::SIG_IGN);
+        for action in self.actions.values_mut() {
+            *action = Action { handler: libc::SIG_IGN, ..Action::default() };
+        }
+
+        self.resources.dumpable = true;
+        self.resources.barriers = 0;
+        self.resources.keeps_capabilities = false;
+    }
+}
+
+/// Fails as Linux does if the arguments and the environment exceed a quarter of the stack.
+fn check_argument_size(image: &Image) -> SysResult<()> {
+    /// Each string also needs its final zero, and a pointer.
+    const OVERHEAD: usize = 1 + size_of::<u64>();
+    let strings = image.arguments.iter().chain(&image.environment);
+    let size: usize = strings.map(|string| string.len() + OVERHEAD).sum();
+    if size > STACK.len() / 4 { fail(libc::E2BIG) } else { Ok(()) }
+}
+
 /// Returns the top of a new process's stack, and stores its auxiliary vector in `image`.
+///
+/// From the stack pointer upward, it has `argc`, `argv`, `envp`, the auxiliary vector, and the
+/// strings to which those point.
 fn build_stack(
     image: &mut Image,
     path: &[u8],
@@ -179,17 +241,24 @@ fn build_stack(
     who: &Credentials,
 ) -> Vec<u8> {
     const AT_MINSIGSTKSZ: u64 = 51;
+    const ALIGNMENT: usize = 16;
+
     let others = [path, ARCH.as_bytes(), random];
     let all = image.arguments.iter().chain(&image.environment).map(Vec::as_slice).chain(others);
-    let (mut strings, mut offsets) = (Vec::new(), Vec::new());
+    let mut strings = Vec::new();
+    let mut offsets = Vec::new();
     for string in all {
         offsets.push(strings.len());
         strings.extend(string.iter().chain(&[0]));
     }
-    strings.resize((strings.len() + 8).next_multiple_of(16), 0);
+    // Linux leaves a null word at the very end.
+    strings.resize((strings.len() + size_of::<u64>()).next_multiple_of(ALIGNMENT), 0);
+
     let addresses: Vec<_> = offsets.iter().map(|at| STACK.end - strings.len() + at).collect();
     let (arguments, rest) = addresses.split_at(image.arguments.len());
     let (environment, others) = rest.split_at(image.environment.len());
+    let &[path_at, platform_at, random_at] = others else { unreachable!("three were added") };
+
     let auxiliary = [
         (libc::AT_SYSINFO_EHDR, child::VDSO),
         (AT_MINSIGSTKSZ, libc::MINSIGSTKSZ),
@@ -207,17 +276,18 @@ fn build_stack(
         (libc::AT_GID, who.group.real as usize),
         (libc::AT_EGID, who.group.effective as usize),
         (libc::AT_SECURE, who.is_set_id().into()),
-        (libc::AT_EXECFN, others[0]),
-        (libc::AT_PLATFORM, others[1]),
-        (libc::AT_RANDOM, others[2]),
+        (libc::AT_EXECFN, path_at),
+        (libc::AT_PLATFORM, platform_at),
+        (libc::AT_RANDOM, random_at),
         (libc::AT_NULL, 0),
     ];
     let auxiliary = auxiliary.into_iter().flat_map(|(key, value)| [key as usize, value]);
     image.auxiliary = auxiliary.flat_map(usize::to_le_bytes).collect();
+
     let words = [&[arguments.len()], arguments, &[0], environment, &[0]].concat();
     let mut stack: Vec<u8> = words.into_iter().flat_map(usize::to_le_bytes).collect();
     stack.extend(&image.auxiliary);
-    stack.resize(stack.len().next_multiple_of(16), 0);
+    stack.resize(stack.len().next_multiple_of(ALIGNMENT), 0);
     stack.extend(strings);
     stack
 }

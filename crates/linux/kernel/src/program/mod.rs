@@ -15,6 +15,7 @@ mod breakpoints;
 mod exec;
 mod frame;
 mod job;
+mod lifecycle;
 mod output;
 #[cfg_attr(target_arch = "aarch64", path = "registers/aarch64.rs")]
 #[cfg_attr(not(target_arch = "aarch64"), path = "registers/x86_64.rs")]
@@ -33,6 +34,7 @@ pub(crate) mod workers;
 pub(crate) use breakpoints::Departure;
 pub(crate) use exec::Image;
 pub use job::Job;
+pub(crate) use lifecycle::CloneOptions;
 pub use reports::{Report, TAP};
 pub(crate) use segments::Segment;
 pub use start::{DEFAULT_PATH, Program};
@@ -58,12 +60,13 @@ use std::sync::Arc;
 
 /// The virtual time that reading a clock takes, in nanoseconds.
 const READ_TIME: u64 = 100;
-/// The same in .NET, which times `pause` and `getcpu`: it multiplies their number until up to 4 µs
+/// The time of a read in .NET, which times `pause` and `getcpu` by repeating them until up to 4 µs
 /// pass between two reads. Computing takes no virtual time, so it would run billions of them. A
 /// read that takes this long ends each measurement at once. Slowing the successive reads of every
 /// program would work too, but makes their saved cases drift.
 const DOTNET_READ_TIME: u64 = 4000;
 
+/// The state of the programs of all machines.
 #[derive(Default)]
 pub(crate) struct Programs {
     pub(crate) processes: BTreeMap<Pid, Process>,
@@ -108,10 +111,11 @@ pub(crate) struct Missing {
     pub(crate) calls: Vec<(String, String)>,
     /// How often such a call was made.
     pub(crate) count: u32,
-    /// When the first was made.
+    /// When the first was made, in nanoseconds since the simulation started.
     pub(crate) since: u64,
 }
 
+/// A program's process, from its start until its parent has reaped it.
 pub(crate) struct Process {
     pub(crate) machine: Id,
     pub(crate) parent: Pid,
@@ -165,7 +169,7 @@ pub(crate) struct Task {
     pub(crate) real: Arc<child::Thread>,
     pub(crate) registers: Registers,
     pub(crate) state: State,
-    /// The breakpoint before which it stands.
+    /// The instruction under the breakpoint at which it has stopped, if it has.
     site: Option<Site>,
     /// How often it has been found spinning since its last trap.
     pub(crate) spins: u32,
@@ -218,6 +222,14 @@ pub struct ProgramCall {
     pub(crate) thread: u32,
     pub(crate) number: i64,
     pub(crate) result: i64,
+}
+
+/// Truncates a name as Linux does for a thread: to 15 bytes, followed by zeros.
+fn thread_name(text: &[u8]) -> [u8; 16] {
+    let mut name = [0; 16];
+    let len = text.len().min(name.len() - 1);
+    name[..len].copy_from_slice(&text[..len]);
+    name
 }
 
 impl Task {
@@ -300,8 +312,9 @@ impl Programs {
     /// Sets the name of a thread, which may have ended.
     pub(crate) fn rename(&mut self, thread: ThreadId, name: &[u8]) -> Result<(), Errno> {
         let Some(task) = &mut self.tasks[thread] else { return fail(libc::ESRCH) };
-        task.name = [0; 16];
-        task.name[..15].iter_mut().zip(name).for_each(|(to, byte)| *to = *byte);
+        task.name = thread_name(name);
+
+        // A .NET process is recognized by this thread of its runtime.
         if name == b".NET Finalizer" {
             let pid = task.pid;
             self.process(pid).read_time = DOTNET_READ_TIME;
@@ -309,23 +322,18 @@ impl Programs {
         Ok(())
     }
 
+    /// Registers the newest thread, so `thread` is above the id of every other task.
     fn add_task(&mut self, thread: ThreadId, task: Task) {
         self.process(task.pid).threads.push(thread);
         self.tasks.resize_with(thread + 1, || None);
         self.tasks[thread] = Some(Box::new(task));
     }
 
+    /// Returns the id for a new address space.
     fn next_space(&mut self) -> u64 {
         self.spaces += 1;
         self.spaces
     }
-}
-
-/// The arguments of `clone` that set up the new thread or process.
-pub(crate) struct CloneOptions {
-    pub(crate) flags: i32,
-    pub(crate) stack: Addr,
-    pub(crate) thread_pointer: Addr,
 }
 
 impl Kernel {
@@ -362,6 +370,9 @@ impl Kernel {
         if private {
             return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
         }
+
+        // Other processes may have the same word at another address, so a shared map of a file
+        // names it by its place in the file.
         let mut maps = self.maps_within(word.0..word.0.saturating_add(1));
         Channel::ProgramFutex(match maps.find(|map| map.shared) {
             Some(map) => {
@@ -374,225 +385,9 @@ impl Kernel {
     /// Applies a process's `RLIMIT_STACK`, `RLIMIT_AS` and `RLIMIT_DATA` to its real process.
     pub(crate) fn limit_memory(&mut self, pid: Pid) -> SysResult<()> {
         let process = self.programs.process(pid);
-        let (resources, Some(&thread)) = (process.resources, process.threads.first()) else {
-            return Ok(());
-        };
+        let resources = process.resources;
+        let Some(&thread) = process.threads.first() else { return Ok(()) };
         let memory = self.programs.memory(thread);
         memory.limit(&resources, self.programs.task(thread).registers.stack_pointer())
-    }
-
-    /// Returns a new thread id. Outside a container, a restarted program does not get its old one.
-    fn next_id(&mut self, machine: Id) -> SysResult<Pid> {
-        /// Each node has a range of 65,536 ids, below Linux's limit and every closure's id.
-        const RANGES: usize = world::case::MAX_NODES;
-        let pids = self.machines[machine.0].pids;
-        let first = pids.entrypoint().map_or(100, |pid| pids.local(pid) as u16);
-        let count = self.programs.ids.entry(machine).or_insert(first);
-        let Some(next) = count.checked_add(1) else {
-            return crate::errno::unsupported("more than 65,000 threads on one machine");
-        };
-        *count = next;
-        Ok(match pids.entrypoint() {
-            Some(_) => pids.global(next.into()),
-            None => ((machine.0 % RANGES) as Pid) << 16 | Pid::from(next),
-        })
-    }
-
-    /// Starts a thread or a process as a copy of `parent`.
-    pub(crate) fn clone_task(
-        &mut self,
-        parent: ThreadId,
-        options: &CloneOptions,
-    ) -> SysResult<ThreadId> {
-        let has = |flag| options.flags & flag != 0;
-        let machine = self.scheduler.threads[parent].machine;
-        let limit = self.resources(machine, self.pid_of(parent)).limit(libc::RLIMIT_NPROC);
-        if limit != libc::RLIM_INFINITY && self.count_tasks(machine) as u64 >= limit {
-            return fail(libc::EAGAIN);
-        }
-        let (tid, thread) = (self.next_id(machine)?, self.spawn(machine));
-        let original = self.programs.task(parent);
-        let real = original.real.duplicate(options.flags, options.thread_pointer)?;
-        let registers = original.registers.of_child(&real.context(), options.stack);
-        let (parent_pid, is_thread) = (original.pid, has(libc::CLONE_THREAD));
-        let pid = if is_thread { parent_pid } else { tid };
-        let mut task = Task::new(pid, tid, Arc::new(real), registers);
-        task.name = original.name;
-        if !is_thread {
-            task.signal_stack = original.signal_stack;
-            task.saved_vectors = original.saved_vectors.clone();
-            let child = self.fork(parent_pid, tid, has(libc::CLONE_VM));
-            (child.parent_thread, child.suspends_parent) = (Some(parent), has(libc::CLONE_VFORK));
-        }
-        self.programs.add_task(thread, task);
-        self.inherit(parent, thread);
-        Ok(thread)
-    }
-
-    /// Returns the number of threads and zombies on a machine.
-    fn count_tasks(&self, machine: Id) -> usize {
-        let own = self.programs.processes.values().filter(|process| process.machine == machine);
-        own.map(|process| process.threads.len().max(1)).sum()
-    }
-
-    fn fork(&mut self, parent: Pid, pid: Pid, shares_memory: bool) -> &mut Process {
-        self.descriptors.fork(parent, pid);
-        self.fs.fork(parent, pid);
-        self.set_credentials(pid, self.credentials_of(parent).clone());
-        let (old, id) = (self.programs.process(parent).space.id, self.programs.next_space());
-        self.programs.patches.fork(old, id);
-        let Process { machine, group, session, image, space, actions, resources, job, .. } =
-            self.programs.process(parent);
-        let space = if shares_memory { space.clone() } else { Arc::new(space.fork(id)) };
-        let (group, session, actions) = (*group, *session, actions.clone());
-        let (resources, job) = (resources.inherited(), *job);
-        let started = self.machines[machine.0].monotonic(self.now);
-        let process = Process::new(*machine, pid, started, image.clone(), space);
-        let process = Process { parent, group, session, actions, resources, job, ..process };
-        self.programs.processes.entry(pid).or_insert(process)
-    }
-
-    /// Ends one thread, as `exit` does. The last one ends its process.
-    pub(crate) fn exit_task(&mut self, thread: ThreadId, code: i32) -> SysResult<()> {
-        let Task { pid, clear_tid, .. } = *self.programs.task(thread);
-        if self.programs.process(pid).threads == [thread] {
-            self.exit_process(pid, (code & 0xff) << 8);
-            return Ok(());
-        }
-        self.release_robust_mutexes(thread);
-        let memory: &dyn crate::memory::Memory = &self.programs.memory(thread);
-        if memory.put(clear_tid, &0_u32).is_ok() {
-            let key = FutexKey::Memory(self.programs.process(pid).space.id, clear_tid);
-            self.wake(Channel::ProgramFutex(key), 1);
-        }
-        self.programs.task(thread).real.exit()?;
-        self.remove_task(thread);
-        self.offer_signals(pid);
-        self.hand_over_children(pid, thread);
-        Ok(())
-    }
-
-    /// Gives the children of a thread that has ended to another thread of its process. As on Linux,
-    /// each gets its parent-death signal.
-    fn hand_over_children(&mut self, pid: Pid, ended: ThreadId) {
-        let heir = self.programs.process(pid).threads.first().copied();
-        let mut signals = Vec::new();
-        for (child, process) in &mut self.programs.processes {
-            if process.parent_thread == Some(ended) {
-                process.parent_thread = heir;
-                signals.push((*child, process.resources.death_signal));
-            }
-        }
-        for (child, signal) in signals.into_iter().filter(|(_, signal)| *signal != 0) {
-            self.signal_process(child, self.sent_by(pid, signal));
-        }
-    }
-
-    fn remove_task(&mut self, thread: ThreadId) {
-        let pid = self.programs.task(thread).pid;
-        self.programs.process(pid).threads.retain(|other| *other != thread);
-        self.programs.tasks[thread] = None;
-        self.signals.masks.remove(&thread);
-        self.kill_thread(thread);
-        if let Some(file) = self.descriptors.held.remove(&thread) {
-            self.release(file);
-        }
-    }
-
-    /// Ends a process with a wait status. If it is a machine's first, the others are killed too.
-    pub(crate) fn exit_process(&mut self, pid: Pid, status: i32) {
-        let Process { machine, parent, .. } = *self.programs.process(pid);
-        if libc::WIFEXITED(status) {
-            self.flush_reports(machine, pid);
-        }
-        if self.programs.first.get(&machine) == Some(&pid) {
-            let signal = libc::WTERMSIG(status);
-            return self.exit(machine, Some(if signal == 0 { status >> 8 } else { 128 + signal }));
-        }
-        self.release_process(pid);
-        self.end_job(pid, status);
-        self.programs.process(pid).status = Some(status);
-        let family = self
-            .programs
-            .processes
-            .iter()
-            .filter(|(id, process)| [**id, process.parent].contains(&pid));
-        let anchors = family.filter(|(id, _)| self.anchors_group(**id));
-        let groups: Set<Pid> = anchors.map(|(_, process)| process.group).collect();
-        self.give_up_children(machine, pid, parent);
-        self.report_end(pid, status);
-        groups.into_iter().for_each(|group| self.hang_up_if_orphaned(machine, group));
-    }
-
-    /// Hands the children of a process that has ended to the nearest subreaper, or else to PID 1.
-    fn give_up_children(&mut self, machine: Id, pid: Pid, parent: Pid) {
-        let processes = &self.programs.processes;
-        let mut ancestors =
-            std::iter::successors(Some(parent), |pid| Some(processes.get(pid)?.parent));
-        let adopts =
-            |pid: &Pid| processes.get(pid).is_some_and(|process| process.resources.adopts_orphans);
-        let init = self.machines[machine.0].pids.init();
-        let init = init.filter(|init| *init != pid && processes.contains_key(init));
-        let heir = ancestors.find(adopts).or(init).unwrap_or(INIT);
-        let heir_thread = processes.get(&heir).and_then(|process| process.threads.first().copied());
-        let children = processes.iter().filter(|(_, child)| child.parent == pid);
-        for orphan in children.map(|(pid, _)| *pid).collect::<Vec<_>>() {
-            let Some(process) = self.programs.processes.get_mut(&orphan) else { continue };
-            (process.parent, process.parent_thread) = (heir, heir_thread);
-            match (process.status, process.resources.death_signal) {
-                (Some(status), _) => self.report_end(orphan, status),
-                (None, 0) => {}
-                (None, signal) => self.signal_process(orphan, self.sent_by(pid, signal)),
-            }
-        }
-    }
-
-    /// Tells a zombie's parent of it. A parent that ignores `SIGCHLD` gets no signal, even if it
-    /// has blocked that.
-    fn report_end(&mut self, pid: Pid, status: i32) {
-        let Some(&Process { parent, .. }) = self.programs.processes.get(&pid) else { return };
-        let action =
-            self.programs.processes.get(&parent).map(|process| process.action(libc::SIGCHLD));
-        let action = action.filter(|action| action.handler != libc::SIG_IGN);
-        if action.is_none_or(|action| action.has(libc::SA_NOCLDWAIT)) {
-            self.programs.processes.remove(&pid);
-        }
-        self.wake_all(Channel::Children(parent));
-        if action.is_some() {
-            self.signal_process(parent, self.child_changed(pid, status));
-        }
-    }
-
-    /// Kills a process's threads, and releases everything that it holds.
-    fn release_process(&mut self, pid: Pid) {
-        self.flush_output(pid);
-        self.end_aio(pid);
-        if let Some(&first) = self.programs.process(pid).threads.first() {
-            self.programs.process(pid).last_name = self.programs.task(first).name;
-        }
-        for thread in self.programs.process(pid).threads.clone() {
-            self.release_robust_mutexes(thread);
-            self.remove_task(thread);
-        }
-        self.delete_timers(pid, |_| true);
-        self.undo_semaphores(pid);
-        self.close_table(pid);
-        self.release_program_files(pid);
-        self.programs.process(pid).suspends_parent = false;
-    }
-
-    /// Ends all processes of a machine.
-    pub(crate) fn kill_programs(&mut self, machine: Id) {
-        let own = self.programs.processes.iter().filter(|(_, process)| process.machine == machine);
-        for pid in own.map(|(pid, _)| *pid).collect::<Vec<_>>() {
-            self.release_process(pid);
-            self.end_job(pid, libc::SIGKILL);
-            self.programs.processes.remove(&pid);
-            self.programs.reports.unfinished.remove(&pid);
-        }
-        if self.machines[machine.0].pids.entrypoint().is_some() {
-            self.programs.ids.remove(&machine);
-            self.remove_ipc_objects(machine);
-        }
     }
 }

@@ -1,4 +1,9 @@
 //! Starts the first process of a machine's program, or of a job.
+//!
+//! A machine's own program lives as long as the machine: its *first process* is the one whose exit
+//! ends the machine. A [job](super::Job) is a further command on a machine. In a container, the
+//! *entrypoint* is the first process, whose id is fixed. A *closure* is Rust code under test that
+//! runs in our own process.
 
 use super::exec::{Image, Launched};
 use super::signals::Info;
@@ -6,7 +11,7 @@ use super::{Process, Task};
 use crate::credentials::{Credentials, Ownership};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail};
-use crate::id::{ContainerId, INIT, Id, Pid};
+use crate::id::{ContainerId, FileId, INIT, Id, Pid};
 use crate::os::child::programs_are_supported;
 use crate::state::Kernel;
 use node::Map;
@@ -17,6 +22,9 @@ use std::process::Command;
 
 /// The `PATH` of a program whose command sets none.
 pub const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The argument with which [`Kernel::find`] follows a symbolic link at the end of a path.
+const FOLLOW_LINK: bool = true;
 
 /// A program to run on a machine, with its arguments, environment and working directory.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,7 +37,7 @@ pub struct Program {
     streams: Vec<i32>,
     /// Its container and its user there.
     credentials: Option<Credentials>,
-    /// Whether it is PID 1 of its container even as a job.
+    /// Whether it is PID 1 of its container, although it is started as a job.
     pub(super) is_init: bool,
     /// Whether it has the standard streams of the real process, as a job.
     pub(super) is_attached: bool,
@@ -68,7 +76,7 @@ impl Program {
         Self { credentials: Some(Credentials::of_container(container, user, groups)), ..self }
     }
 
-    /// Makes it PID 1 of its container, which nothing else may be running in, even as a job.
+    /// Makes it PID 1 of its container, even as a job. Nothing else may be running there.
     #[must_use]
     pub fn as_init(self) -> Self {
         Self { is_init: true, ..self }
@@ -104,6 +112,14 @@ impl Program {
     }
 }
 
+/// How unlikely a command of a shell is to be the server. The lowest is asked to stop: in
+/// `server | tee log`, that is `server`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct StopRank {
+    lacks_handler: bool,
+    reads_pipe: bool,
+}
+
 impl Kernel {
     /// Starts a program as a machine's process, and restores the machine's power.
     pub(crate) fn start_program(&mut self, machine: Id, program: &Program) -> Result<(), String> {
@@ -113,21 +129,23 @@ impl Kernel {
         self.boot(machine);
         self.exits.retain(|(exited, _)| *exited != machine);
         self.programs.last_lines.remove(&machine);
-        let pid = self.start_process(machine, program, true)?;
+        let is_first = true;
+        let pid = self.start_process(machine, program, is_first)?;
         self.programs.first.insert(machine, pid);
         Ok(())
     }
 
-    /// Asks a machine's program to stop. Unless `passes_shell`, only its first process is asked.
+    /// Asks a machine's program to stop, by sending `signal` to its first process. With
+    /// `passes_shell`, the commands of a wrapping `sh -c` get the signal instead.
     pub(crate) fn request_stop(&mut self, machine: Id, signal: i32, passes_shell: bool) {
         let init = self.machines[machine.0].pids.entrypoint();
         let Some(first) = init.or(self.programs.first.get(&machine).copied()) else { return };
         if !self.programs.processes.contains_key(&first) {
             return;
         }
-        // The sender is outside a container's namespace.
+        // The sender is outside a container's namespace, so it appears there with the id 0.
         let source = if init.is_some() { 0 } else { self.sent_by(INIT, signal).source };
-        for pid in if passes_shell { self.servers(first) } else { vec![first] } {
+        for pid in if passes_shell { self.stop_targets(first) } else { vec![first] } {
             self.signal_process(pid, Info { source, ..self.sent_by(INIT, signal) });
         }
     }
@@ -135,13 +153,14 @@ impl Kernel {
     /// Returns the processes that a request to stop is meant for, given a machine's first process.
     /// `sh -c` would die of the signal without passing it on, so its commands get it instead. Those
     /// that handle it are preferred, and then those that do not filter another's output.
-    fn servers(&mut self, first: Pid) -> Vec<Pid> {
-        let commands = self.commands(first);
-        let rank = |pid: Pid| {
+    fn stop_targets(&mut self, first: Pid) -> Vec<Pid> {
+        let mut ranked = Vec::new();
+        for pid in self.commands(first) {
             let handler = self.programs.process(pid).action(libc::SIGTERM).handler;
-            (([libc::SIG_DFL, libc::SIG_IGN].contains(&handler), self.reads_pipe(pid)), pid)
-        };
-        let ranked: Vec<_> = commands.into_iter().map(rank).collect();
+            let lacks_handler = [libc::SIG_DFL, libc::SIG_IGN].contains(&handler);
+            ranked.push((StopRank { lacks_handler, reads_pipe: self.reads_pipe(pid) }, pid));
+        }
+
         let best = ranked.iter().map(|(rank, _)| *rank).min();
         ranked.into_iter().filter(|(rank, _)| Some(*rank) == best).map(|(_, pid)| pid).collect()
     }
@@ -152,21 +171,26 @@ impl Kernel {
         let is_shell = |path: &[u8]| {
             matches!(path.rsplit(|byte| *byte == b'/').next(), Some(b"sh" | b"bash" | b"dash"))
         };
+        // A shell that traps `SIGTERM` deals with the request itself.
         let is_wrapper = |process: &Process| {
             let arguments = &process.image.arguments[..];
             matches!(arguments, [shell, flag, _] if is_shell(shell) && flag == b"-c")
                 && process.action(libc::SIGTERM).handler == libc::SIG_DFL
         };
+        if !processes.get(&pid).is_some_and(is_wrapper) {
+            return vec![pid];
+        }
+
         let children = processes
             .iter()
             .filter(|(_, process)| process.parent == pid && process.status.is_none());
-        let children = children.filter(|_| processes.get(&pid).is_some_and(is_wrapper));
         let commands: Vec<Pid> = children.flat_map(|(child, _)| self.commands(*child)).collect();
         if commands.is_empty() { vec![pid] } else { commands }
     }
 
     /// Returns whether a process's standard input is a pipe.
     fn reads_pipe(&mut self, pid: Pid) -> bool {
+        // Descriptors are resolved in the table of the current process.
         let caller = self.descriptors.current.replace(pid);
         let input = self.descriptors.resolve(libc::STDIN_FILENO).ok();
         self.descriptors.current = caller;
@@ -182,11 +206,14 @@ impl Kernel {
         is_first: bool,
     ) -> Result<Pid, String> {
         programs_are_supported()?;
-        let init = self.machines[machine.0].pids.entrypoint().filter(|_| is_first);
-        if let Some(container) = init.and(self.fs.containers.of_machine(machine)) {
+        let entrypoint = if is_first { self.machines[machine.0].pids.entrypoint() } else { None };
+        if entrypoint.is_some()
+            && let Some(container) = self.fs.containers.of_machine(machine)
+        {
             self.start_container(container);
         }
-        let result = self.load_process(machine, program, init);
+
+        let result = self.load_process(machine, program, entrypoint);
         self.descriptors.current = None;
         let why = match result {
             Ok(pid) => return Ok(pid),
@@ -198,35 +225,27 @@ impl Kernel {
         Err(program.cannot_run(&why))
     }
 
-    fn load_process(&mut self, here: Id, program: &Program, init: Option<Pid>) -> SysResult<Pid> {
+    /// Creates a program's process, and leaves it as the current one. `entrypoint` is its id, if it
+    /// starts a container.
+    fn load_process(
+        &mut self,
+        here: Id,
+        program: &Program,
+        entrypoint: Option<Pid>,
+    ) -> SysResult<Pid> {
+        // The streams are the caller's descriptors, so they are resolved while that is current.
         let streams = program.streams.iter().map(|fd| self.descriptors.resolve(*fd));
         let mut streams = streams.collect::<SysResult<Vec<_>>>()?;
-        let pid = init.map_or_else(|| self.next_id(here), Ok)?;
-        self.descriptors.current = Some(pid);
-        program
-            .credentials
-            .iter()
-            .for_each(|credentials| self.set_credentials(pid, credentials.clone()));
-        let directory = self.portable(program.directory.as_os_str());
-        let start = self.origin(here, &directory)?;
-        let directory = self.find(here, start, &directory, true);
-        let directory = directory.ok().filter(|inode| self.fs[*inode].is_directory());
-        let missing = || Stop::Failure(format!("{:?} is not a directory", program.directory));
-        self.settings(here).working_directory = Some(directory.ok_or_else(missing)?);
 
-        let variable = |(name, value): (&OsString, &OsString)| [&**name, value].join("=".as_ref());
-        let variables: Vec<_> = program.environment.iter().map(variable).collect();
-        let environment = variables.iter().map(|variable| self.portable(variable)).collect();
-        let arguments = program.arguments.iter().map(|argument| self.portable(argument)).collect();
-        let path = self.search(here, program)?;
-        let image = Image { arguments, environment, ..Image::default() };
-        let Launched { real, registers, space, image, name } = match self.launch(here, &path, image)
-        {
-            Err(Stop::Error(Errno(libc::ENOENT))) => {
-                return Err(Stop::Failure("its interpreter or dynamic linker is missing".into()));
-            }
-            launched => launched?,
-        };
+        // From here on, paths are resolved as the new process sees them, and with its rights.
+        let pid = entrypoint.map_or_else(|| self.next_id(here), Ok)?;
+        self.descriptors.current = Some(pid);
+        if let Some(credentials) = &program.credentials {
+            self.set_credentials(pid, credentials.clone());
+        }
+        self.enter_directory(here, program)?;
+        let Launched { real, registers, space, image, name } =
+            self.launch_program(here, program)?;
 
         let thread = self.spawn(here);
         let started = self.machines[here.0].monotonic(self.now);
@@ -234,23 +253,62 @@ impl Kernel {
         let is_init = self.machines[here.0].pids.init() == Some(pid);
         self.programs.processes.insert(pid, Process { is_init, is_loading: true, ..process });
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
-        let keeps_stdin_open =
-            init.and(self.container()).is_some_and(|container| container.spec.keeps_stdin_open);
+
+        let keeps_stdin_open = entrypoint.is_some()
+            && self.container().is_some_and(|container| container.spec.keeps_stdin_open);
         if keeps_stdin_open && streams.is_empty() {
             streams.push(self.open_idle_pipe(here));
         }
-        for file in &streams {
-            self.descriptors.duplicate(*file, here, 0, false);
+        self.open_streams(here, &streams, program.is_attached);
+        Ok(pid)
+    }
+
+    /// Sets the working directory of the current process to the program's.
+    fn enter_directory(&mut self, here: Id, program: &Program) -> SysResult<()> {
+        let path = self.portable(program.directory.as_os_str());
+        let start = self.origin(here, &path)?;
+        let found = self.find(here, start, &path, FOLLOW_LINK);
+        let directory = found.ok().filter(|inode| self.fs[*inode].is_directory());
+        let missing = || Stop::Failure(format!("{:?} is not a directory", program.directory));
+        self.settings(here).working_directory = Some(directory.ok_or_else(missing)?);
+        Ok(())
+    }
+
+    /// Finds a program's executable, and loads it into a new real process.
+    fn launch_program(&mut self, here: Id, program: &Program) -> SysResult<Launched> {
+        let variable = |(name, value): (&OsString, &OsString)| [&**name, value].join("=".as_ref());
+        let variables: Vec<_> = program.environment.iter().map(variable).collect();
+        let environment = variables.iter().map(|variable| self.portable(variable)).collect();
+        let arguments = program.arguments.iter().map(|argument| self.portable(argument)).collect();
+        let path = self.search(here, program)?;
+        let image = Image { arguments, environment, ..Image::default() };
+
+        match self.launch(here, &path, image) {
+            // The executable itself has just been found.
+            Err(Stop::Error(Errno(libc::ENOENT))) => {
+                Err(Stop::Failure("its interpreter or dynamic linker is missing".into()))
+            }
+            launched => launched,
         }
+    }
+
+    /// Opens descriptors 0 to 2 of the current process: first `redirected`, then the default ones.
+    fn open_streams(&mut self, here: Id, redirected: &[FileId], is_attached: bool) {
+        const LOWEST_FD: i32 = 0;
+        const CLOSE_ON_EXEC: bool = false;
+        for file in redirected {
+            self.descriptors.duplicate(*file, here, LOWEST_FD, CLOSE_ON_EXEC);
+        }
+
         let mut standard = self.fs.standard_streams();
-        if program.is_attached {
-            standard[0].0 = self.fs.add_input();
+        if is_attached {
+            let [(stdin, _), ..] = &mut standard;
+            *stdin = self.fs.add_input();
         }
-        for (inode, mode) in standard.into_iter().skip(streams.len()) {
+        for (inode, mode) in standard.into_iter().skip(redirected.len()) {
             let handle = self.fs.open(inode, None);
             self.descriptors.open(here, Kind::Inode(handle), mode);
         }
-        Ok(pid)
     }
 
     /// Replaces the host's paths in a text with their aliases, unless the caller is in a container.
@@ -269,14 +327,17 @@ impl Kernel {
             true => vec![self.fs.host_path(name)],
             false => std::env::split_paths(&list).map(|directory| directory.join(name)).collect(),
         };
+
         for candidate in &candidates {
             let path = self.portable(candidate.as_os_str());
             let start = self.origin(here, &path)?;
-            if self.find(here, start, &path, true).is_ok() {
+            if self.find(here, start, &path, FOLLOW_LINK).is_ok() {
                 return Ok(path);
             }
         }
+
         match is_path {
+            // The file exists on the host, but the simulation does not show it.
             true if program.credentials.is_none() && candidates[0].exists() => Err(Stop::Failure(
                 "temporary directories start empty in a simulation: move it elsewhere".into(),
             )),

@@ -21,6 +21,7 @@ pub(crate) struct Workers {
     spare: Vec<ThreadId>,
 }
 
+/// One request in flight, and how far it has got.
 pub(crate) struct Worker {
     /// The process that has submitted the request.
     pub(crate) pid: Pid,
@@ -29,6 +30,7 @@ pub(crate) struct Worker {
     pub(crate) progress: Progress,
 }
 
+/// What a request asks for.
 pub(crate) enum Work {
     Sync(SyncTarget),
     Write(DirectWrite),
@@ -49,6 +51,7 @@ impl Worker {
     fn final_sync(&self) -> Option<SyncTarget> {
         match &self.work {
             Work::Sync(target) => Some(target.clone()),
+            // `O_SYNC` includes the bit of `O_DSYNC`, so this matches both.
             Work::Write(write) if write.flags & libc::O_SYNC != 0 => Some(SyncTarget::File {
                 inode: write.inode,
                 range: Some(self.progress.written.clone()?),
@@ -185,8 +188,14 @@ impl Kernel {
 
         let mark = match *sync {
             Some(mark) => mark,
-            None => self.start_sync(here, &target).0,
+            None => {
+                let (mark, _ends_at) = self.start_sync(here, &target);
+                mark
+            }
         };
-        self.finish_sync(here, &target, mark, false, false);
+        // This sync succeeds, and leaves a pending fault of the disk to the next one.
+        let is_fallible = false;
+        let is_doomed = false;
+        self.finish_sync(here, &target, mark, is_fallible, is_doomed);
     }
 }

@@ -32,6 +32,7 @@ impl Kernel {
             Effect::Terminate => info.signal,
             Effect::Handle => match self.enter_handler(thread, info) {
                 Ok(()) => return Ok(()),
+                // As on Linux, a stack on which the frame cannot be written kills the process.
                 Err(_) => libc::SIGSEGV,
             },
         };
@@ -39,6 +40,7 @@ impl Kernel {
         Err(Stop::Exit)
     }
 
+    /// Pushes a signal frame, and makes the thread continue in its handler.
     fn enter_handler(&mut self, thread: ThreadId, info: Info) -> Result<(), Errno> {
         let memory = self.programs.memory(thread);
         let mask = self.signals.mask(thread);
@@ -55,6 +57,7 @@ impl Kernel {
             true => stack.start.offset(stack.len).0,
             false => pointer.0.wrapping_sub(cpu::RED_ZONE),
         };
+        // A call such as `ppoll` has replaced the mask. The handler returns to the original one.
         let saved_mask = task.saved_mask.take().unwrap_or(mask);
         let entry = Entry { info, action, top, mask: saved_mask, stack: stack.seen_from(pointer) };
         cpu::push(task, &memory, &entry)?;
