@@ -7,6 +7,10 @@
 //!
 //! At startup, descriptor 1 is the memory that the loader shares with the simulation. Descriptor 0
 //! is a pipe whose other end the simulation holds.
+//!
+//! Each thread handles its traps on the signal stack of its *slot*, its mailbox in the shared
+//! memory. The *gate* is the only range of code whose system calls reach the real kernel. The
+//! loader has no `libc` crate either, so it spells out Linux's constants.
 
 #![no_std]
 #![no_main]
@@ -64,6 +68,7 @@ fn shared() -> &'static Shared {
     unsafe { &*(SHARED as *const Shared) }
 }
 
+/// Sets up the shared memory and the traps, and then waits for the simulation's first order.
 extern "C" fn start() -> ! {
     const PRIVATE_FIXED_ANONYMOUS_NORESERVE: usize = 0x4032;
     const SIGINFO_RESTORER_ONSTACK: usize = 0x0c00_0004;
@@ -75,9 +80,11 @@ extern "C" fn start() -> ! {
     /// The signals that the loader handles: `SIGILL`, `SIGTRAP`, `SIGBUS`, `SIGFPE`, `SIGSEGV`,
     /// `SIGSYS` and `INTERRUPT`.
     const TRAPS: [usize; 7] = [4, 5, 7, 8, 11, 31, INTERRUPT];
+
     die_with_host();
     let (handler, restorer) = (on_trap as *const (), return_from_trap as *const ());
     let blocked = 1 << (INTERRUPT - 1);
+    // This is Linux's `struct sigaction`. The 8 in the calls below is the size of its mask.
     let action = [handler as usize, SIGINFO_RESTORER_ONSTACK, restorer as usize, blocked];
     // SAFETY: nothing is mapped at the two fixed addresses yet. The pointers are to locals of the
     // right layout, and the handler is sound for these signals.
@@ -118,9 +125,11 @@ fn die_with_host() {
     let mut byte = 0_u8;
     // SAFETY: only `read` takes a pointer, which is to one local byte.
     unsafe {
+        // A negative owner is a process group.
         check(call!(nr::FCNTL, 0, F_SETOWN, -call!(nr::GETPID)));
         check(call!(nr::FCNTL, 0, F_SETSIG, SIGKILL));
         check(call!(nr::FCNTL, 0, F_SETFL, ASYNC_NONBLOCK));
+        // If the pipe has already closed, no signal will come.
         if call!(nr::READ, 0, &raw mut byte, 1) == 0 {
             call!(nr::EXIT_GROUP, 0);
         }
@@ -165,6 +174,7 @@ fn fork() -> isize {
         };
         if result == 0 {
             check(call!(nr::MMAP, SHARED, size_of::<Shared>(), READ_WRITE, SHARED_FIXED, memory));
+            // The child gets its own lifeline as descriptor 0, and its own group to kill.
             check(call!(nr::DUP3, lifeline, 0));
             check(call!(nr::SETPGID, 0, 0));
             die_with_host();
@@ -192,6 +202,7 @@ unsafe extern "C" fn on_trap(signal: i32, info: &[u64; 4], context: *mut Context
     }
 
     let slot = &shared().slots[slot_of(context)];
+    // Report the start of the `siginfo_t`, and the registers.
     slot.words.iter().zip(info).for_each(|(to, word)| to.store(*word, Relaxed));
     slot.context.iter().zip(&frame.registers).for_each(|(to, word)| to.store(*word, Relaxed));
     slot.context[CONTEXT_WORDS - 1].store(frame.vectors(), Relaxed);
@@ -211,6 +222,7 @@ unsafe extern "C" fn cloned(context: *mut Context) {
     unsafe { serve(&shared().slots[slot_of(context)], context) }
 }
 
+/// Hands a slot to the simulation.
 fn pass(slot: &Slot) {
     const FUTEX_WAKE: usize = 1;
     slot.turn.store(HOST, Release);
@@ -243,6 +255,7 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
                     return;
                 }
                 CALL => real_call(&words),
+                // The descriptor's argument of `mmap`, `words[5]`, holds the flags for `open`.
                 MAP => {
                     let file = call!(nr::OPENAT, AT_FDCWD, shared().paths[0].as_ptr(), words[5]);
                     check(file);
@@ -254,6 +267,7 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
                 CLONE => real_clone(words[0], copy_frame(context, words[1] % SLOTS), words[2]),
                 EXIT => real_exit(slot.turn.as_ptr()),
                 FORK => match fork() {
+                    // The child does not answer. It waits for orders in its copy of the slot.
                     0 => continue,
                     result => result,
                 },

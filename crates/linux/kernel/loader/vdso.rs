@@ -1,10 +1,16 @@
 //! The vDSO that programs get in place of Linux's. It reads the virtual clocks without a trap.
+//!
+//! A vDSO is a small shared object that Linux maps into each process, so that reading a clock needs
+//! no system call. Virtual time stands still while a thread computes, so each read here adds a
+//! fixed time, and a loop that waits for a clock makes progress.
 
 use crate::cpu::{nr, trap};
 use crate::shared;
 use core::sync::atomic::Ordering::Relaxed;
 
+/// A second in nanoseconds.
 pub const SECOND: u64 = 1_000_000_000;
+// Indices into `Shared::clocks` and `Shared::reads`.
 const MONOTONIC: usize = 0;
 pub const WALL: usize = 1;
 
@@ -56,9 +62,11 @@ macro_rules! image {
 }
 pub(crate) use image;
 
+/// Returns a clock's reading in nanoseconds, advanced by the reads since the thread was resumed.
 pub fn read(clock: usize) -> u64 {
     let (clocks, reads) = (&shared().clocks, &shared().reads);
     let total = || reads[MONOTONIC].load(Relaxed) + reads[WALL].load(Relaxed);
+    // A thread that only reads clocks must still let the others run. The trap resets the counts.
     if total() >= shared().max_reads.load(Relaxed).into() {
         // SAFETY: the call has no arguments.
         unsafe { trap(nr::SCHED_YIELD, 0, 0) };
@@ -68,6 +76,7 @@ pub fn read(clock: usize) -> u64 {
     reading
 }
 
+/// Reads the wall or the monotonic clock, and leaves any other to a simulated system call.
 pub extern "C" fn clock_gettime(clock: i32, time: Option<&mut [u64; 2]>) -> isize {
     let (clock, time) = match (clock, time) {
         // `CLOCK_REALTIME`, coarse or not.

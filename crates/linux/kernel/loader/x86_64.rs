@@ -37,6 +37,9 @@ pub mod nr {
 /// The general registers, the instruction pointer and the flags.
 pub const WRITABLE_REGISTERS: usize = 18;
 
+// The entry point and the *gate*, the only code whose system calls are real. `main.rs` declares
+// these functions. The calls are `clone` (56), `rt_sigreturn` (15), `futex` (202, to wake one
+// waiter) and `exit` (60).
 global_asm!(
     ".globl _start, gate_start, gate_end, real_call, real_clone, real_exit, return_from_trap",
     "_start: call {start}",
@@ -76,7 +79,8 @@ impl Context {
         self.vectors = self.vectors.wrapping_add(shift as u64);
     }
 
-    /// Returns whether the simulation must hear of its signal, as it need not of most single steps.
+    /// Returns whether a signal must be reported to the simulation. Most single steps are only
+    /// counted.
     pub fn take_trap(&mut self, signal: i32, info: &[u64; 4]) -> bool {
         const SIGTRAP: i32 = 5;
         const TRAP_TRACE: i32 = 2;
@@ -91,6 +95,7 @@ impl Context {
 fn counts_step(next: usize) -> bool {
     const NULL_PAGE: usize = 4096;
     let Some(left) = shared().steps_left.load(Relaxed).checked_sub(1) else { return false };
+    // The loader's own instructions, such as those of its vDSO, do not count.
     if (VDSO..SHARED).contains(&next) {
         return true;
     }
@@ -99,10 +104,11 @@ fn counts_step(next: usize) -> bool {
     // SAFETY: the processor is about to fetch the same bytes. If it cannot, then the program has
     // jumped astray, and this read raises the signal that the fetch would.
     let byte_at = |offset: usize| unsafe { ((next + offset) as *const u8).read_volatile() };
+    // A jump to a null pointer must fault in the program, and not in this handler.
     left > 0 && (next < NULL_PAGE || Opcode::of(byte_at) == Opcode::Plain)
 }
 
-/// Would set up the process for this processor, which needs nothing.
+/// Does nothing: unlike arm64, this processor needs no setup.
 pub fn prepare() {}
 
 /// Makes a simulated system call.

@@ -110,8 +110,11 @@ pub(crate) fn contains(name: &[u8], part: &[u8]) -> bool {
 pub(crate) fn changed_statics(crates: &[String]) -> Vec<String> {
     let mut names = Vec::new();
     for_each_symbol(|Symbol { name, addresses, initial }| {
-        let is_candidate = || crates.iter().any(|own| contains(name, own.as_bytes()));
-        let Some(initial) = initial.filter(|_| is_candidate()) else { return };
+        let Some(initial) = initial else { return };
+        // Demangling is slow, so the mangled name is searched first.
+        if !crates.iter().any(|own| contains(name, own.as_bytes())) {
+            return;
+        }
 
         let name = format!("{:#}", backtrace::SymbolName::new(name));
         let is_own = crates.iter().any(|own| name.split("::").next() == Some(own));

@@ -37,6 +37,7 @@ pub(crate) struct Stack {
     pub(crate) maps: String,
 }
 
+/// A position in the code, as a report names it.
 pub(crate) struct Place {
     pub(crate) function: String,
     /// Its source file and line, or else its binary.
@@ -65,7 +66,8 @@ impl Symbols {
 
     /// Adds the places of a frame, innermost first, and returns its caller.
     fn visit(&mut self, stack: &Stack, frame: Frame, places: &mut Vec<Place>) -> Option<Frame> {
-        let (path, offset) = stack.maps.lines().find_map(|line| mapped_file(line, frame.ip))?;
+        let FilePosition { path, offset } =
+            stack.maps.lines().find_map(|line| mapped_file(line, frame.ip))?;
         let read = || std::fs::read(path).unwrap_or_default();
         let elf = Elf::parse(self.0.entry(path.to_owned()).or_insert_with(read).as_slice()).ok()?;
         let address = elf.segments().find_map(|segment| {
@@ -92,6 +94,7 @@ pub(crate) fn name_first_own(places: &[Place], project: &Path) -> Option<String>
 }
 
 impl Place {
+    /// Returns whether it is in the program's own code, and not in its language's library.
     fn is_own(&self) -> bool {
         !starts_with_any(&self.function, &RUNTIME_FUNCTIONS)
             && !RUNTIME_PATHS.iter().any(|part| self.file.contains(part))
@@ -101,21 +104,33 @@ impl Place {
 /// Returns whether a function's path has one of these beginnings. A method belongs to its type, or
 /// to its trait if the type is a generic or a primitive one.
 pub(super) fn starts_with_any(function: &str, beginnings: &[&str]) -> bool {
-    let path = match function.strip_prefix('<').map(|rest| (rest, rest.split_once(" as "))) {
-        Some((_, Some((own_type, of_trait)))) if !own_type.contains("::") => of_trait,
-        Some((rest, _)) => rest,
+    let path = match function.strip_prefix('<') {
+        Some(method) => match method.split_once(" as ") {
+            Some((own_type, of_trait)) if !own_type.contains("::") => of_trait,
+            _ => method,
+        },
         None => function,
     };
     beginnings.iter().any(|beginning| path.starts_with(beginning))
 }
 
-/// Returns the file and the offset in it of an address, if this line of the maps has that.
-fn mapped_file(line: &str, address: u64) -> Option<(&str, u64)> {
+/// The origin of a mapped byte.
+struct FilePosition<'a> {
+    path: &'a str,
+    offset: u64,
+}
+
+/// Returns where an address is mapped from, if it lies in the map that this line of
+/// `/proc/self/maps` describes.
+fn mapped_file(line: &str, address: u64) -> Option<FilePosition<'_>> {
     let mut numbers = line.split(['-', ' ']).map(|text| u64::from_str_radix(text, 16).ok());
-    let [start, end] = [numbers.next()??, numbers.next()??];
+    let start = numbers.next()??;
+    let end = numbers.next()??;
     let offset = u64::from_str_radix(line.split(' ').nth(2)?, 16).ok()?;
-    (start..end).contains(&address).then_some(())?;
-    Some((&line[line.find('/')?..], offset + (address - start)))
+    if !(start..end).contains(&address) {
+        return None;
+    }
+    Some(FilePosition { path: &line[line.find('/')?..], offset: offset + (address - start) })
 }
 
 pub(super) fn demangle(name: &[u8]) -> String {

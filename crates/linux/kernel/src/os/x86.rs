@@ -110,18 +110,21 @@ pub(crate) fn hasten_string(memory: &dyn RealMemory, registers: &mut Registers) 
     const DOWNWARD: u64 = 1 << 10;
 
     let instruction = next_instruction(memory, registers);
-    let (copies, size) = match instruction.mnemonic() {
-        mnemonic @ (Movsb | Stosb) => (mnemonic == Movsb, 1),
-        mnemonic @ (Movsw | Stosw) => (mnemonic == Movsw, 2),
-        mnemonic @ (Movsd | Stosd) => (mnemonic == Movsd, 4),
-        mnemonic @ (Movsq | Stosq) => (mnemonic == Movsq, 8),
+    let size = match instruction.mnemonic() {
+        Movsb | Stosb => 1,
+        Movsw | Stosw => 2,
+        Movsd | Stosd => 4,
+        Movsq | Stosq => 8,
         _ => return,
     };
+    let copies = matches!(instruction.mnemonic(), Movsb | Movsw | Movsd | Movsq);
     let is_plain = instruction.has_rep_prefix()
         && !instruction.has_segment_prefix()
         && instruction.op0_kind() == OpKind::MemoryESRDI
         && registers[FLAGS] & DOWNWARD == 0;
 
+    // `stos` repeats the low bytes of `rax`. `movs` overwrites this buffer with what it reads. Both
+    // write to `rdi`, and count their rounds in `rcx`.
     let mut buffer = [0; PAGE as usize];
     for element in buffer.chunks_mut(size as usize) {
         element.copy_from_slice(&registers[RAX].to_le_bytes()[..size as usize]);

@@ -1,7 +1,8 @@
 //! Keeps the tables of binaries in memory that the processes of all cases share.
 //!
-//! A scan takes longer than most cases, so only the first case that needs a table makes it. That
-//! must not move the addresses of its closures, so it leaves the work to a forked helper.
+//! A [table](super::table) lists where a binary can have breakpoints. Scanning a binary for it
+//! takes longer than most cases, so only the first case that needs a table makes it. The scan's
+//! allocations would give that case other heap addresses than later ones, so a forked helper scans.
 
 use crate::os::raw;
 use crate::os::spins::hash_bytes;
@@ -66,7 +67,8 @@ pub(super) fn get_or_make(
     shared.find(key)
 }
 
-/// Identifies a file. One that exists only in memory is new in each case, so its bytes count.
+/// Identifies a file. A file without a name exists only in memory, and has a new inode in each
+/// case, so it is identified by its bytes.
 fn key(file: &File, bytes: &[u8]) -> Option<u64> {
     let status = file.metadata().ok()?;
     let identity = [status.dev(), status.ino(), status.ctime() as u64, status.ctime_nsec() as u64];
@@ -85,6 +87,7 @@ fn in_helper(work: impl FnOnce()) {
     // and no thread outside the simulation shares its arena.
     match unsafe { raw::syscall(libc::SYS_clone, [0; 6]) } {
         0 => {
+            // After a failure here or in `clone`, the table is missing, which the caller notices.
             _ = catch_unwind(AssertUnwindSafe(work));
             // SAFETY: the call takes no pointers.
             unsafe { raw::syscall(libc::SYS_exit_group, [0; 6]) };
@@ -120,11 +123,14 @@ impl Shared {
         Some(unsafe { std::slice::from_raw_parts(start, entry.len.load(Relaxed)) })
     }
 
+    /// Stores a table, unless the cache is full. Its binary then gets no breakpoints.
     fn add(self, key: u64, table: &[u8]) {
         let Index { used_entries, used_bytes, entries } = self.index();
         let offset = used_bytes.fetch_add(table.len(), Relaxed);
-        let entry = entries.get(used_entries.fetch_add(1, Relaxed));
-        let Some(entry) = entry.filter(|_| offset + table.len() <= CAPACITY) else { return };
+        let Some(entry) = entries.get(used_entries.fetch_add(1, Relaxed)) else { return };
+        if offset + table.len() > CAPACITY {
+            return;
+        }
 
         // SAFETY: the range is within the map, and the addition above has given it to no one else.
         unsafe { std::ptr::copy_nonoverlapping(table.as_ptr(), self.table(offset), table.len()) };

@@ -2,6 +2,10 @@
 //!
 //! A site alone says little, because unoptimized code has one for all its locks. So a thread that
 //! reaches one is also unwound, up to the first function that does not belong to the language.
+//!
+//! For example, all of a program's mutexes may share one `lock cmpxchg` in std. Unwinding finds
+//! `shop::reserve` above it, which names the [`Hit`]. The [`Role`] of each function on the way
+//! decides whether the unwinding goes on.
 
 mod cache;
 mod scan;
@@ -36,8 +40,8 @@ const TRUSTED: [&str; 7] = [
     "runtime/",
     "tokio::runtime::",
 ];
-/// The functions among all those that call a closure of the code under test. An optimized build
-/// inlines the closure, so they must stand for it.
+/// The functions of std and tokio that call a closure of the code under test. An optimized build
+/// inlines the closure into them, so they count as tested code, whatever the other lists say.
 const HOSTS: [&str; 6] = [
     "std::sys::backtrace::__rust_begin_short_backtrace",
     "std::thread::scoped::scope",
@@ -65,7 +69,7 @@ const CALLERS: usize = 2;
 /// What a function is to the search.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Role {
-    /// It names the sites that it reaches.
+    /// It is code under test. A hit is named after the innermost such function.
     Tested,
     /// It acts for its caller, as a lock of the language's library does.
     Library,
@@ -110,7 +114,8 @@ struct Segment {
 }
 
 impl Binary {
-    /// Returns `None` if the file is not an x86-64 binary, or if the host has no room for it.
+    /// Maps a file, and finds its sites. Returns `None` if it is not an x86-64 binary, or if the
+    /// host lacks the memory.
     pub(crate) fn open(file: &File, owner: Owner) -> Option<Self> {
         let bytes = map_forever(file).ok()?;
         let elf = Elf::parse(bytes).ok()?;
@@ -148,7 +153,7 @@ pub(crate) struct Mapped {
 }
 
 impl Mapped {
-    /// `offset` is the position in the file of the first address.
+    /// Locates a map of a binary's code. `offset` is the position in the file of its first address.
     pub(crate) fn new(binary: Arc<Binary>, addresses: Range<u64>, offset: u64) -> Option<Self> {
         // Segments can share a page, and then the code is the last one to begin in it.
         const PAGE: u64 = 4096;
@@ -222,12 +227,14 @@ impl Code {
         let stack: [u8; STACK_BYTES] = x86::peek(memory, registers[RSP]);
         let mut frame = Frame { ip: registers[RIP], sp: registers[RSP], bp: registers[RBP] };
 
-        // Go has no tables to unwind by, so its locks must stand for their callers.
+        // Go has no tables to unwind by, so a hit is named after the lock's own function.
         let innermost = self.position(frame.ip)?;
         let stands_alone = innermost.layout.is_none();
         let mut tested = stands_alone.then(|| innermost.function.clone());
         let mut tested_depth = 0;
 
+        // Unwind to the innermost tested function, and `CALLERS` frames beyond it. If a trusted
+        // function comes first, the atomic is that one's own.
         let mut path = 0;
         for depth in 0..MAX_FRAMES {
             path = mix(path, frame.ip);
@@ -252,6 +259,7 @@ impl Code {
         Some(Hit { function: tested?, access: site.access, path, word })
     }
 
+    /// Looks up the function at an address, and caches the result.
     fn position(&mut self, address: u64) -> Option<&Position> {
         let look_up = || {
             let Mapped { binary, bias, .. } =

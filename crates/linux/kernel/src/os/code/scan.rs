@@ -1,4 +1,4 @@
-//! Finds a binary's sites.
+//! Finds a binary's [sites](super): the atomic instructions at which a thread can be preempted.
 //!
 //! A breakpoint in data would corrupt it, so only known functions are decoded, each from its start.
 //! One with an invalid instruction has no sites, and nor has code that nothing leads to.
@@ -21,7 +21,8 @@ const C_LIBRARY_SYMBOL: &[u8] = b"__libc_start_main";
 const NAMED_ACCESSES: [(&[u8], Access); 2] =
     [(b"6atomic11atomic_load", Access::Load), (b"6atomic12atomic_store", Access::Store)];
 
-/// Returns a binary's table.
+/// Returns the encoded [`table`] of a binary's sites and functions. In the C library, only the
+/// functions of [`LOCKS`] have sites.
 pub(super) fn scan(elf: &Elf<'_>, file: &[u8], owner: Owner) -> Vec<u8> {
     let functions = functions(elf, file);
     let sections = elf.sections().filter(|section| section.kind() == SectionKind::Text);
@@ -35,13 +36,16 @@ pub(super) fn scan(elf: &Elf<'_>, file: &[u8], owner: Owner) -> Vec<u8> {
     let exports = || elf.dynamic_symbols().filter(|symbol| symbol.is_definition());
     let is_c_library = exports().any(|symbol| symbol.name_bytes() == Ok(C_LIBRARY_SYMBOL));
     let mut locks = Vec::new();
-    for symbol in exports().filter(|_| is_c_library) {
-        let is_lock = symbol.name().is_ok_and(|name| LOCKS.iter().any(|own| name.starts_with(own)));
-        let index = functions.binary_search_by_key(&symbol.address(), |function| function.start);
-        if let (true, Ok(index)) = (is_lock, index) {
-            // Some only jump to a function without a symbol.
-            let instructions = decode(code_of(&functions[index]), symbol.address());
-            locks.extend(instructions.iter().filter_map(jump_target).chain([symbol.address()]));
+    if is_c_library {
+        for symbol in exports().filter(|symbol| symbol.name().is_ok_and(is_lock)) {
+            let start = symbol.address();
+            let Ok(index) = functions.binary_search_by_key(&start, |function| function.start)
+            else {
+                continue;
+            };
+            // Some locks only jump to a function without a symbol, so that counts as a lock too.
+            let instructions = decode(code_of(&functions[index]), start);
+            locks.extend(instructions.iter().filter_map(jump_target).chain([start]));
         }
     }
 
@@ -53,6 +57,10 @@ pub(super) fn scan(elf: &Elf<'_>, file: &[u8], owner: Owner) -> Vec<u8> {
         }
     }
     table::encode(&sites, &functions, is_c_library)
+}
+
+fn is_lock(name: &str) -> bool {
+    LOCKS.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Returns the functions in the order of their addresses, without overlaps.
@@ -111,11 +119,12 @@ fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
         instruction.mnemonic() == Mnemonic::Jmp && instruction.op0_kind() != OpKind::NearBranch64
     });
 
+    // The bytes after a return or a jump may be data, until a jump of this function leads there.
     let mut sites = Vec::new();
     let mut is_reached = true;
     for instruction in &instructions {
         is_reached |= has_table || targets.binary_search(&instruction.ip()).is_ok();
-        if let Some(access) = access(instruction, named).filter(|_| is_reached) {
+        if is_reached && let Some(access) = access(instruction, named) {
             let bytes = &code[(instruction.ip() - start) as usize..][..instruction.len()];
             sites.push(Site::new(instruction.ip(), access, bytes, relative_at(bytes)));
         }
@@ -139,17 +148,20 @@ fn may_be_atomic(code: &[u8]) -> bool {
     const ESCAPE: u8 = 0x0f;
 
     let mut previous = 0;
-    code.windows(2).any(|pair| {
-        let before = std::mem::replace(&mut previous, pair[0]);
-        let is_exchange = matches!(pair, [XCHG_BYTE | XCHG, ..TWO_REGISTERS]) && before != ESCAPE;
-        pair[0] == LOCK || is_exchange
-    })
+    for pair in code.windows(2) {
+        let is_exchange = matches!(pair, [XCHG_BYTE | XCHG, ..TWO_REGISTERS]) && previous != ESCAPE;
+        if pair[0] == LOCK || is_exchange {
+            return true;
+        }
+        previous = pair[0];
+    }
+    false
 }
 
 /// Returns what an instruction does to an atomic. `named` is what its function's name says.
 fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
     let operand = instruction.op_kinds().position(|kind| kind == OpKind::Memory)?;
-    // A fence is an atomic instruction on the top of the stack.
+    // A fence is compiled to `lock or [rsp], 0`, which touches nothing that threads share.
     let base = instruction.memory_base();
     if base == Register::RSP
         && instruction.memory_displacement64() == 0

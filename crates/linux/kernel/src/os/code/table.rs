@@ -25,7 +25,7 @@ pub enum Access {
 pub(crate) struct Site {
     pub(crate) address: u64,
     pub(crate) access: Access,
-    /// If it names memory by its own address: the position in its code of that distance.
+    /// If an operand is relative to `rip`: the position of that displacement in its code.
     pub(crate) relative_at: Option<u8>,
     len: u8,
     code: [u8; 16],
@@ -51,6 +51,7 @@ plain! {
     struct FunctionRecord { start: u64, end: u64, symbol_at: u64, unused: u64 }
 }
 
+/// A view of the bytes that [`encode`] has made.
 pub(super) struct Table {
     is_c_library: bool,
     sites: &'static [Record],
@@ -91,8 +92,12 @@ impl Site {
 }
 
 impl Function {
+    /// Returns its mangled name, which is empty if it has none.
     pub(super) fn symbol<'a>(&self, file: &'a [u8]) -> &'a [u8] {
-        let rest = file.get(self.symbol_at as usize..).filter(|_| self.symbol_at > 0);
+        if self.symbol_at == 0 {
+            return &[];
+        }
+        let rest = file.get(self.symbol_at as usize..);
         rest.and_then(|rest| CStr::from_bytes_until_nul(rest).ok()).map_or(&[], CStr::to_bytes)
     }
 }
