@@ -1,5 +1,9 @@
 //! Decides a test's one verdict from its search, its saved cases and its first run. The exit code,
 //! the text and the JSON all derive from that verdict.
+//!
+//! The *first run* of a service or a system precedes its cases, and has only scripted faults. A
+//! saved case has a *problem* if it contradicts its status: it is open but passes, is fixed but
+//! fails, or has drifted. It is *unclaimed* if no test of the package runs it.
 
 use crate::caller::Caller;
 use crate::explored::Explored;
@@ -21,6 +25,7 @@ use std::sync::Once;
 const ACCEPT_HELP: &str = "  help     to accept one, add `{ signature = \"…\" }` to the list \
     `ignore` at the top of the test's file";
 
+/// Everything from which the report of a finished test is made.
 pub(crate) struct Conclusion<'a> {
     pub(crate) explored: &'a Explored,
     pub(crate) settings: &'a Settings,
@@ -42,6 +47,7 @@ impl Conclusion<'_> {
         {
             return Err(error.clone());
         }
+
         let is_met = match self.settings.expects_pass {
             true => verdict.holds(),
             false => verdict.is_violated() && self.found().all(|anomaly| self.is_expected(anomaly)),
@@ -49,8 +55,9 @@ impl Conclusion<'_> {
         let passes = is_met && contradicted.is_empty();
         if passes {
             self.explored.warn_of_open_cases(self.unignored_cases());
-            let warnings = self.summary.warnings.iter();
-            warnings.for_each(|warning| warn(&format!("{}: {warning}", report.scenario)));
+            for warning in &self.summary.warnings {
+                warn(&format!("{}: {warning}", report.scenario));
+            }
         }
         if let Some(advice) = &self.summary.build_advice {
             static ADVISE: Once = Once::new();
@@ -58,7 +65,8 @@ impl Conclusion<'_> {
         }
 
         let is_unexpected = exhibit.iter().any(|exhibit| !self.is_expected(&exhibit.anomaly));
-        let saved = is_unexpected.then(|| self.explored.save()?.ok()).flatten();
+        // The failure's report tries to save it again, and shows any error.
+        let saved = if is_unexpected { self.explored.save().and_then(Result::ok) } else { None };
         let failures = self.failures(saved.as_ref().map(|path| caller.shown(path)));
         Ok(Searched {
             passes,
@@ -73,15 +81,22 @@ impl Conclusion<'_> {
         })
     }
 
+    /// Returns the verdict of the first rule that applies.
     fn verdict(&self) -> Verdict {
         let Explored { report, replayed, unclaimed, .. } = self.explored;
+        // If cases do not replay, neither a failure nor a pass can be trusted.
         if let Some(why) = self.nondeterminism().or(report.broken.as_ref().map(Broken::to_string)) {
             return Verdict::Unknown(why);
         }
+
+        // The worst failure decides, whether it is new or from a saved case.
         let failures = self.found().chain(self.failing_cases().filter_map(Replayed::failure));
         if let Some(anomaly) = failures.min_by_key(|anomaly| Rank::of(anomaly)) {
             return Verdict::Violated(anomaly.clone());
         }
+
+        // Nothing fails, but a case that has a problem or that no test runs no longer guards
+        // against its bug. So the test cannot pass.
         if let Some(problem) = replayed.iter().find_map(Replayed::problem) {
             return Verdict::Unknown(problem);
         }
@@ -108,6 +123,7 @@ impl Conclusion<'_> {
         self.explored.replayed.iter().find(differs)?.problem()
     }
 
+    /// Returns whether the test is that of a system, which `tribunal test` runs.
     fn is_command(&self) -> bool {
         matches!(self.explored.caller, Caller::Command { .. })
     }
@@ -116,6 +132,7 @@ impl Conclusion<'_> {
         self.explored.replayed.iter().filter(|case| !case.is_ignored(self.budget))
     }
 
+    /// Returns whether the test is meant to find this failure.
     fn is_expected(&self, anomaly: &Anomaly) -> bool {
         let mut expected = self.settings.expected.iter();
         !self.settings.expects_pass
@@ -130,12 +147,17 @@ impl Conclusion<'_> {
 
     /// Returns the failures of the first run that no case has repeated, one for each signature.
     fn first_run_failures(&self) -> Vec<&Anomaly> {
+        if self.settings.seed.is_some() {
+            // The user has asked for the verdict of one case only.
+            return Vec::new();
+        }
+
         let Explored { report, replayed, .. } = self.explored;
         let findings = report.findings.iter().map(|finding| &finding.anomaly);
         let repeated = findings.chain(replayed.iter().filter_map(Replayed::failure));
         let mut known: Vec<String> = repeated.map(Anomaly::signature).collect();
         let mut failures = Vec::new();
-        for anomaly in self.summary.first_run.iter().filter(|_| self.settings.seed.is_none()) {
+        for anomaly in &self.summary.first_run {
             if !self.budget.excepts(anomaly) && !known.contains(&anomaly.signature()) {
                 known.push(anomaly.signature());
                 failures.push(anomaly);
@@ -152,19 +174,51 @@ impl Conclusion<'_> {
             .filter(move |case| case.failure().is_some() && (is_strict || case.problem().is_some()))
     }
 
+    /// Returns the lines of the report: the verdict, the failures, and then notes on the search.
     fn text(&self, verdict: &Verdict, failures: &[Reported]) -> Vec<String> {
-        let Explored { report, replayed, unclaimed, caller, .. } = self.explored;
+        let Explored { report, caller, .. } = self.explored;
         let mut lines = self.headlines(verdict);
-        lines.extend(self.summary.gaps.iter().filter(|_| !verdict.is_violated()).cloned());
+        if !verdict.is_violated() {
+            lines.extend(self.summary.gaps.iter().cloned());
+        }
         if verdict.is_violated() && failures.len() > 1 {
             lines.extend(overview(&caller.title(&report.scenario), failures));
             let has_file = matches!(caller, Caller::Command { title: None, .. });
-            lines.extend(has_file.then(|| ACCEPT_HELP.to_owned()));
+            if has_file {
+                lines.push(ACCEPT_HELP.to_owned());
+            }
             lines.extend(failures.iter().map(|failure| format!("\n{}", failure.text)));
             lines.push(String::new());
         } else {
             lines.extend(failures.iter().map(|failure| failure.text.clone()));
         }
+
+        lines.extend(self.saved_case_notes(verdict));
+        if let (Verdict::Unknown(_), Some(seed)) = (verdict, self.summary.seed) {
+            lines.push(caller.rerun_line(seed));
+        }
+        if verdict.is_violated() && report.interrupted {
+            let cases = plural(report.cases as usize, "case");
+            lines.push(format!(
+                "  note     interrupted after {cases}, so there may be more to find"
+            ));
+        }
+
+        lines.extend(self.ignored_lines());
+        lines.extend(self.unmatched_entries().map(|entry| unmatched_warning(entry)));
+        if report.cases > 0 {
+            lines.extend(self.summary.lines.iter().cloned());
+        }
+        if verdict.holds() {
+            lines.extend(self.summary.limits.iter().cloned());
+        }
+        lines
+    }
+
+    /// Returns the notes on the saved cases that are not reported as failures.
+    fn saved_case_notes(&self, verdict: &Verdict) -> Vec<String> {
+        let Explored { replayed, unclaimed, caller, .. } = self.explored;
+        let mut lines = Vec::new();
 
         for case in replayed
             .iter()
@@ -174,6 +228,7 @@ impl Conclusion<'_> {
                 (None, _) => lines.extend(
                     case.drift.iter().map(|how| format!("  note     {}: {how}", case.shown)),
                 ),
+                // The headline already has this problem.
                 (Some(problem), _) if *verdict == Verdict::Unknown(problem.clone()) => {}
                 (Some(_), Ok(replay))
                     if replay.replayed == explorer::Replayed::Passes && verdict.is_violated() =>
@@ -188,29 +243,13 @@ impl Conclusion<'_> {
                 (Some(problem), _) => lines.push(format!("  stale    {problem}")),
             }
         }
+
         if let tried @ 1.. = replayed.iter().map(|case| case.tried).sum() {
             let cases = plural(tried, "case");
             lines.push(format!("  nearby   tried {cases} similar to saved ones that pass"));
         }
         let is_headline = |problem: &&String| *verdict == Verdict::Unknown((*problem).clone());
         lines.extend(unclaimed.iter().filter(|line| !is_headline(line)).cloned());
-        if let (Verdict::Unknown(_), Some(seed)) = (verdict, self.summary.seed) {
-            lines.push(caller.rerun_line(seed));
-        }
-        if verdict.is_violated() && report.interrupted {
-            let cases = plural(report.cases as usize, "case");
-            lines.push(format!(
-                "  note     interrupted after {cases}, so there may be more to find"
-            ));
-        }
-        lines.extend(self.ignored_lines());
-        lines.extend(self.unmatched_entries().map(|entry| unmatched_warning(entry)));
-        if report.cases > 0 {
-            lines.extend(self.summary.lines.iter().cloned());
-        }
-        if verdict.holds() {
-            lines.extend(self.summary.limits.iter().cloned());
-        }
         lines
     }
 
@@ -219,7 +258,9 @@ impl Conclusion<'_> {
         let Explored { report, replayed, .. } = self.explored;
         let mut open = BTreeMap::<String, Vec<&str>>::new();
         for case in replayed {
-            if let Some(failure) = case.failure().filter(|_| case.is_ignored(self.budget)) {
+            if let Some(failure) = case.failure()
+                && case.is_ignored(self.budget)
+            {
                 open.entry(failure.signature()).or_default().push(&case.shown);
             }
         }
@@ -306,6 +347,7 @@ impl Conclusion<'_> {
         failures
     }
 
+    /// Reports the first failure of the search, unless it is a saved case that fails again.
     fn first_finding(&self, saved: Option<String>) -> Option<Reported> {
         let exhibit = self.explored.new_failure()?;
         let signature = exhibit.anomaly.signature();
@@ -341,7 +383,7 @@ impl Conclusion<'_> {
             return;
         };
 
-        // One story is enough for an open bug. A fixed case that fails again is news.
+        // One trace is enough for an open bug, but a regression gets its own.
         let text = if case.problem().is_none() && case.neighbor.is_none() {
             format!("  open     {} still fails", case.shown)
         } else {
@@ -379,9 +421,10 @@ impl Conclusion<'_> {
         lines.join("\n")
     }
 
+    /// Returns the report in JSON: that of the search, with the verdict of the whole test.
     fn json(&self, verdict: &Verdict, passes: bool, failures: &[Reported]) -> Value {
         let mut json = explorer::json::report(&self.explored.report, passes);
-        // The bound counts on a share of random cases that only scenarios have.
+        // The bound on the failure rate assumes the share of random cases in a scenario's search.
         json["bound"].take();
         json["verdict"] = explorer::json::verdict(verdict).into();
         match verdict {
@@ -392,6 +435,7 @@ impl Conclusion<'_> {
                 json["message"] = anomaly.message.clone().into();
             }
         }
+
         for finding in json["findings"].as_array_mut().into_iter().flatten() {
             let failure = failures.iter().find(|failure| finding["signature"] == failure.signature);
             finding["saved"] = failure.and_then(|failure| failure.saved.clone()).into();
@@ -400,6 +444,7 @@ impl Conclusion<'_> {
         if let Some(case) = self.failing_cases().min_by_key(|case| case.failure().map(Rank::of)) {
             json["saved"] = case.shown.clone().into();
         }
+
         let describe = |case: &Replayed| {
             json!({
                 "path": case.shown,

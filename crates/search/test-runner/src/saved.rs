@@ -1,8 +1,12 @@
 //! Replays saved cases in tests, and notices those that no test runs.
+//!
+//! An *open* case must still fail, and a *fixed* one must pass. A *neighbor* is a slightly changed
+//! copy of a case, which is tried if the case passes on changed code. A case is *unclaimed* if no
+//! test runs it, usually because its test was renamed.
 
 use crate::caller::Caller;
 use explorer::printable;
-use explorer::subject::{Cases, Error, MAX_NEIGHBORS, OnEngine, SavedCase};
+use explorer::subject::{Cases, Checked, Error, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
 use explorer::{Anomaly, AnyScenario, Budget, CaseOptions, Replay, Scenario, Status, repro};
 use std::collections::BTreeSet;
@@ -57,19 +61,28 @@ impl Replayed {
     pub(crate) fn new(cases: &dyn Cases, path: &Path, caller: &Caller, neighbors: usize) -> Self {
         let case = SavedCase::read(path).map_err(Error::from);
         let checked = case.and_then(|case| cases.check(&case, false, neighbors.min(MAX_NEIGHBORS)));
-        let parts = checked
-            .iter()
-            .map(|checked| (checked.tried, checked.neighbor.clone(), checked.drift.clone()))
-            .next();
-        let (tried, neighbor, drift) = parts.unwrap_or_default();
-        // Only a failure's folder needs the events.
-        let light = |replay: Replay| match replay.outcome.verdict.is_violated() {
-            true => replay,
-            false => Replay { events: Vec::new(), ..replay },
-        };
-        let replay = checked.map(|checked| light(checked.replay));
-        let (shown, program) = (caller.shown(path), caller.program());
-        Self { path: path.to_owned(), shown, program, replay, tried, neighbor, drift }
+        let shown = caller.shown(path);
+        let program = caller.program();
+        let path = path.to_owned();
+
+        match checked {
+            Ok(Checked { mut replay, tried, neighbor, drift, .. }) => {
+                // Only a failure's folder needs the events.
+                if !replay.outcome.verdict.is_violated() {
+                    replay.events = Vec::new();
+                }
+                Self { path, shown, program, replay: Ok(replay), tried, neighbor, drift }
+            }
+            Err(error) => Self {
+                path,
+                shown,
+                program,
+                replay: Err(error),
+                tried: 0,
+                neighbor: None,
+                drift: None,
+            },
+        }
     }
 
     /// Saves the neighbor that fails in place of a fixed case, and adds its path to the trace.
@@ -96,7 +109,10 @@ impl Replayed {
 
     /// Describes the failure of an open case that still fails as saved.
     pub(crate) fn open_failure(&self) -> Option<String> {
-        let failure = self.failure().filter(|_| self.problem().is_none())?;
+        let failure = self.failure()?;
+        if self.problem().is_some() {
+            return None;
+        }
         Some(format!("the open case {} still fails: {failure}", self.shown))
     }
 
@@ -125,11 +141,6 @@ fn check_saved(cases: &dyn Cases, path: &Path) -> Result<(), String> {
     Replayed::new(cases, path, &Caller::Scenario(1), 0).problem_with_story().map_or(Ok(()), Err)
 }
 
-fn replay_file(cases: &dyn Cases, path: &Path, once: bool) -> Result<Replay, String> {
-    let case = SavedCase::read(path).map_err(|error| error.to_string())?;
-    cases.replay(&case, once).map_err(|error| error.to_string())
-}
-
 fn on_heap(scenario: &dyn AnyScenario) -> OnEngine<'_> {
     OnEngine { scenario, narrow: CaseOptions::default() }
 }
@@ -150,7 +161,12 @@ pub(crate) enum Owner<'a> {
     System(&'a str),
 }
 
-impl Owner<'_> {
+impl<'a> Owner<'a> {
+    fn name(self) -> &'a str {
+        let (Self::Scenario(name) | Self::Test(name) | Self::System(name)) = self;
+        name
+    }
+
     /// Returns whether something runs the saved cases with this scenario name. For the tests of
     /// this program the answer is exact. Otherwise it comes from the package's source.
     fn knows(self, name: &str) -> bool {
@@ -164,21 +180,27 @@ impl Owner<'_> {
     }
 }
 
+/// The source files of the package, in which the names of tests and scenarios are looked up.
 static SOURCES: LazyLock<Sources> = LazyLock::new(|| Sources::of(&package()));
 
-/// The tests of this program, as libtest lists them.
+/// The tests of this program, as libtest lists them. `None` if it cannot.
 static TESTS: LazyLock<Option<BTreeSet<String>>> = LazyLock::new(|| {
     let mut list = Command::new(std::env::current_exe().ok()?);
     let output = list.args(["--list", "--format", "terse"]).output().ok()?;
-    let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+    if !output.status.success() {
+        return None;
+    }
+    let text = String::from_utf8(output.stdout).ok()?;
     Some(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
 });
 
-/// Warns, once per process, about each saved case that nothing in the package runs. Returns those
-/// that were fixed, and fail as one of `cases`: its `owner` was probably renamed.
+/// Warns, once per process, about each unclaimed case below `root`.
+///
+/// Such a case may be `owner`'s own, from before a rename, so it is replayed with `cases`. Returns
+/// a message for each one that is marked as fixed but then fails.
 pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) -> Vec<String> {
     static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-    let (Owner::Scenario(own) | Owner::Test(own) | Owner::System(own)) = owner;
+    let own = owner.name();
     let mut regressions = Vec::new();
     for (path, header) in unclaimed::headers(root) {
         let name = &*header.case.scenario;
@@ -186,30 +208,16 @@ pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) 
         if is_of_system && !package().join(name).is_file() {
             warn(&format!("{}: no test runs this saved case: {name} is missing", shown(&path)));
         }
+        // The command line runs these cases, so the package's tests cannot claim them. Nor does a
+        // system know those tests.
         if is_of_system || unclaimed::is_of_command(name) || matches!(owner, Owner::System(_)) {
             continue;
         }
-        let is_of_test = matches!(header.engine.as_deref(), Some("service" | "store"));
-        let program = name.split("::").next().filter(|_| is_of_test);
-        let has_program =
-            program.is_none_or(|program| unclaimed::has_test_program(&package(), program));
-        let is_filed = path.parent() == Some(&repro::folder(root, name, None));
-        if path.parent() == Some(&repro::folder(root, own, None))
-            || has_program && (name == own || owner.knows(name)) && (is_filed || !is_of_test)
-        {
-            continue;
-        }
-        let warning = match is_of_test && !is_filed {
-            true => format!(
-                "{}: no test runs this saved case: move it to {}",
-                shown(&path),
-                shown(&repro::folder(root, name, None))
-            ),
-            false => unclaimed::describe(shown(&path).as_ref(), name),
-        };
+        let Some(warning) = unclaimed_warning(owner, root, &path, &header) else { continue };
+
         // A test that is still in the source may only be left out of this build, by a feature.
         let was_own = !SOURCES.name(name) || name.rsplit("::").next() == own.rsplit("::").next();
-        if let Some(anomaly) = was_own.then(|| regression(cases, &path)).flatten() {
+        if was_own && let Some(anomaly) = regression(cases, &path) {
             regressions.push(format!("{warning}\nas {own:?}, it fails again: {anomaly}"));
         } else if WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(path) {
             warn(&warning);
@@ -218,10 +226,53 @@ pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) 
     regressions
 }
 
-/// Returns the failure of a saved case, if its status is `fixed`.
+/// Returns the warning about the case at `path`, or `None` if some test runs it.
+fn unclaimed_warning(
+    owner: Owner<'_>,
+    root: &Path,
+    path: &Path,
+    header: &repro::Header,
+) -> Option<String> {
+    // A test replays every case in its folder, whatever name the case has.
+    if path.parent() == Some(&repro::folder(root, owner.name(), None)) {
+        return None;
+    }
+
+    // The test of a service or a store finds only the cases in its own folder.
+    let name = &*header.case.scenario;
+    let folder = repro::folder(root, name, None);
+    let is_of_test = is_of_service_or_store(header);
+    if is_of_test && path.parent() != Some(&folder) {
+        return Some(format!(
+            "{}: no test runs this saved case: move it to {}",
+            shown(path),
+            shown(&folder)
+        ));
+    }
+
+    // The name of such a test starts with that of its test program.
+    let program = name.split_once("::").map_or(name, |(program, _)| program);
+    let has_program = !is_of_test || unclaimed::has_test_program(&package(), program);
+    if has_program && (name == owner.name() || owner.knows(name)) {
+        return None;
+    }
+    Some(unclaimed::describe(shown(path).as_ref(), name))
+}
+
+fn is_of_service_or_store(header: &repro::Header) -> bool {
+    matches!(header.engine.as_deref(), Some("service" | "store"))
+}
+
+/// Returns the failure of a saved case, if its status is `fixed`. A case that `cases` cannot read
+/// belongs to some other subject, so it has none.
 fn regression(cases: &dyn Cases, path: &Path) -> Option<Anomaly> {
-    let replay = replay_file(cases, path, true).ok()?;
-    replay.outcome.verdict.anomaly().filter(|_| replay.status == Status::Fixed).cloned()
+    let case = SavedCase::read(path).ok()?;
+    let once = true;
+    let replay = cases.replay(&case, once).ok()?;
+    match replay.status {
+        Status::Fixed => replay.outcome.verdict.anomaly().cloned(),
+        Status::Open => None,
+    }
 }
 
 /// Replays a saved case, and asserts that the result matches its status.
@@ -266,19 +317,26 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
     let root = repro_dir();
     let mut paths = repro::below(&root);
     paths.retain(|path| !path.starts_with(root.join("mutants")));
-    let check = |path: &PathBuf| {
-        let header = repro::read(path).and_then(|text| repro::header(path, &text));
-        let header = header.map_err(|error| error.to_string())?;
+
+    let mut count = 0;
+    let mut problems = Vec::new();
+    for path in &paths {
+        let header = match repro::read(path).and_then(|text| repro::header(path, &text)) {
+            Ok(header) => header,
+            Err(error) => {
+                problems.push(error.to_string());
+                continue;
+            }
+        };
         let name = &header.case.scenario;
-        match scenarios.iter().find(|scenario| scenario.name() == *name) {
-            Some(scenario) => check_saved(&on_heap(&**scenario), path).map(|()| 1),
-            None if matches!(header.engine.as_deref(), Some("service" | "store")) => Ok(0),
-            None => Err(unclaimed::describe(shown(path).as_ref(), name)),
+        if let Some(scenario) = scenarios.iter().find(|scenario| scenario.name() == *name) {
+            problems.extend(check_saved(&on_heap(&**scenario), path).err());
+            count += 1;
+        } else if !is_of_service_or_store(&header) {
+            problems.push(unclaimed::describe(shown(path).as_ref(), name));
         }
-    };
-    let results: Vec<Result<usize, String>> = paths.iter().map(check).collect();
-    let problems: Vec<&str> =
-        results.iter().filter_map(|one| one.as_ref().err()).map(|why| &**why).collect();
+    }
+
     assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
-    results.into_iter().flatten().sum()
+    count
 }

@@ -1,0 +1,355 @@
+//! Carries out a test's [`Plan`]: replays the saved cases, searches, and shrinks the first failure.
+//!
+//! The [parent module](super) defines *drafts*. A *neighbor* is a slightly changed copy of a saved
+//! case, which is tried if the case passes on changed code.
+
+use super::{Explored, Files};
+use crate::caller::Caller;
+use crate::failures::Failures;
+use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved};
+use crate::watch::{Outlook, Watch, print};
+use explorer::abandon::unless_abandoned;
+use explorer::subject::{SavedCase, Subject};
+use explorer::{
+    Broken, Budget, Counterexample, Drafts, Effort, Finding, Progress, Report, SeedToken, Shard,
+    page, printable, repro,
+};
+use std::panic::AssertUnwindSafe;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The most neighbors that a test with slow runs tries for all of its saved cases.
+const MAX_SLOW_NEIGHBORS: usize = 32;
+/// The most findings of a system that get a trace, which takes further runs.
+const MAX_TRACES: usize = 12;
+
+/// How a search runs, and what happens to its failure.
+pub(crate) struct Plan {
+    pub(crate) budget: Budget,
+    /// The only shard to run.
+    pub(crate) shard: Option<Shard>,
+    /// The results of shards, which take the place of the search.
+    pub(crate) merged: Vec<String>,
+    pub(crate) expects_pass: bool,
+    /// The time limit for shrinking. `None` leaves a failure as it is.
+    pub(crate) shrink_time: Option<Duration>,
+    /// The directories with the cases to replay. The first has the committed ones.
+    pub(crate) saved: Vec<PathBuf>,
+    /// Whether a saved case takes the place of the search, if its failure would end that.
+    pub(crate) stops_at_saved: bool,
+    /// The directory for new cases.
+    pub(crate) repros: PathBuf,
+    /// If set, only this seed runs, once.
+    pub(crate) alone: Option<SeedToken>,
+    pub(crate) outlook: Arc<Outlook>,
+    pub(crate) caller: Caller,
+}
+
+/// Replays a subject's saved cases, searches it until `stop` is set, and shrinks the first failure.
+///
+/// # Errors
+/// If the plan names a seed that the subject does not have.
+pub(crate) fn run(
+    subject: &dyn Subject,
+    plan: Plan,
+    stop: &AtomicBool,
+) -> Result<Explored, String> {
+    if let Err(why) = explorer::logs::filter() {
+        eprintln!("{why}");
+    }
+
+    let mut explored = replay_saved(subject, &plan);
+    if explored.report.interrupted {
+        return Ok(explored);
+    }
+    if let Some(seed) = plan.alone {
+        rerun_seed(subject, seed, &plan.budget, &mut explored)?;
+        return Ok(explored);
+    }
+    let ends_search = |failure| !plan.budget.excepts(failure) && plan.budget.stops_at(failure);
+    if plan.stops_at_saved
+        && explored.replayed.iter().filter_map(Replayed::failure).any(ends_search)
+    {
+        return Ok(explored);
+    }
+
+    search_and_shrink(subject, &plan, stop, &mut explored)?;
+    prune_drafts(subject, &plan, stop, &explored);
+    explored.files.announced = explored.files.drafts.list();
+    if plan.expects_pass {
+        prepare_page(subject, &mut explored);
+    }
+    Ok(explored)
+}
+
+/// Runs only the case of one seed. Prints its trace unless it fails, when the report has that.
+fn rerun_seed(
+    subject: &dyn Subject,
+    seed: SeedToken,
+    budget: &Budget,
+    explored: &mut Explored,
+) -> Result<(), String> {
+    let Some(rerun) = unless_abandoned(|| subject.rerun(seed, budget)).transpose()? else {
+        explored.report.interrupted = true;
+        return Ok(());
+    };
+
+    if rerun.exhibit.is_none() {
+        println!("{}", printable(&rerun.story.join("\n")));
+    }
+    explored.report = rerun.report;
+    explored.exhibit = rerun.exhibit;
+    Ok(())
+}
+
+/// Searches and shrinks the first failure, while a [`Watch`] shows progress and saves drafts.
+fn search_and_shrink(
+    subject: &dyn Subject,
+    plan: &Plan,
+    stop: &AtomicBool,
+    explored: &mut Explored,
+) -> Result<(), String> {
+    let name = explored.caller.title(&subject.name());
+    let effort = &Effort { time: plan.shrink_time.unwrap_or_default(), ..Effort::default() };
+    let progress = &Progress::default();
+    let watch = Watch {
+        name: &name,
+        drafts: plan.expects_pass.then_some(&*explored.files.drafts),
+        progress,
+        effort,
+        outlook: &plan.outlook,
+        shards: plan.shard.map_or(1, Shard::of).into(),
+        stop,
+    };
+
+    watch.during(|| {
+        let mut report = search(subject, plan, progress, &mut explored.shard)?;
+        if report.broken.is_none() {
+            let failures = Failures { subject, budget: &plan.budget, report: &report };
+            let explained = explain_findings(&failures, plan, effort, stop);
+            explored.exhibit = explained.first;
+            explored.later = explained.later;
+            report.broken = explained.broken;
+        }
+        explored.report = report;
+        Ok(())
+    })
+}
+
+/// The findings of a search that have run again for their traces.
+#[derive(Default)]
+struct Explained {
+    first: Option<Counterexample>,
+    later: Vec<Counterexample>,
+    /// The defect that has kept a finding from repeating.
+    broken: Option<Broken>,
+}
+
+/// Shrinks and describes the first finding. For a system, also describes the later ones.
+fn explain_findings(
+    failures: &Failures<'_>,
+    plan: &Plan,
+    effort: &Effort,
+    stop: &AtomicBool,
+) -> Explained {
+    let mut explained = Explained::default();
+    let Some(first) = failures.report.findings.first() else { return explained };
+
+    let effort = plan.shrink_time.is_some().then_some(effort);
+    match unless_abandoned(|| failures.explain(first, effort)) {
+        Some(Ok(exhibit)) => explained.first = exhibit,
+        Some(Err(broken)) => explained.broken = Some(broken),
+        None => {}
+    }
+
+    if explained.first.is_some() && matches!(plan.caller, Caller::Command { .. }) {
+        match explain_later(failures, stop) {
+            Ok(later) => explained.later = later,
+            Err(broken) => explained.broken = Some(broken),
+        }
+    }
+    explained
+}
+
+/// Deletes the surplus drafts of a search that stops at its first failure.
+fn prune_drafts(subject: &dyn Subject, plan: &Plan, stop: &AtomicBool, explored: &Explored) {
+    let Plan { budget, caller, .. } = plan;
+    let drafts = &*explored.files.drafts;
+
+    let keeps_one = budget.first && budget.time.is_none() && !stop.load(Ordering::Relaxed);
+    if keeps_one && explored.exhibit.is_some() {
+        // Only a slow search has drafts, and the saved cases must not depend on the host's speed.
+        let name = caller.title(&subject.name());
+        for (signature, path) in other_drafts(drafts, explored.kept_findings()) {
+            drafts.discard(&signature);
+            let path = caller.shown(&path);
+            print(&format!("{name}: removed {path}, because only the first failure is kept"));
+        }
+    } else if matches!(caller, Caller::Command { .. }) && budget.first {
+        discard_unconfirmed(subject, drafts, explored.kept_findings());
+    }
+}
+
+/// Collects what the page of an unexpected failure shows besides its trace.
+fn prepare_page(subject: &dyn Subject, explored: &mut Explored) {
+    let is_scenario = explored.caller.is_scenario();
+    if !is_scenario {
+        // Explaining takes long, so the case goes to the disk first. The report shows any error.
+        let _saved = explored.save();
+    }
+
+    // Explaining a large case of a service or a store would take as long as shrinking it.
+    let Some(exhibit) = &explored.exhibit else { return };
+    let is_fully_shrunk = exhibit.runs > 0 && !exhibit.cut_short;
+    if is_scenario || is_fully_shrunk {
+        let case = SavedCase { path: "case".into(), text: exhibit.repro.clone() };
+        explored.inside = unless_abandoned(|| subject.cases().inside(&case)).unwrap_or_default();
+    }
+}
+
+/// Runs the plan's search or its shard, or merges the results of all shards.
+fn search(
+    subject: &dyn Subject,
+    plan: &Plan,
+    progress: &Progress,
+    shard_result: &mut Option<String>,
+) -> Result<Report, String> {
+    let searched = unless_abandoned(|| match plan.shard {
+        Some(shard) => {
+            let (report, result) = subject.search_shard(&plan.budget, shard, progress)?;
+            *shard_result = Some(result);
+            Ok(report)
+        }
+        None if plan.merged.is_empty() => Ok(subject.search(&plan.budget, progress)),
+        None => subject.merge(&plan.budget, &plan.merged),
+    });
+
+    // A search still reports if its running cases are abandoned. So if the whole search was
+    // abandoned, it had not started a case yet.
+    searched.unwrap_or_else(|| Ok(Report { interrupted: true, ..Report::empty(&subject.name()) }))
+}
+
+/// Runs the findings after the first again, for their traces and their anchors. Shrinking each
+/// could take longer than the search.
+fn explain_later(
+    failures: &Failures<'_>,
+    stop: &AtomicBool,
+) -> Result<Vec<Counterexample>, Broken> {
+    let mut later = Vec::new();
+    for finding in failures.report.findings.iter().take(MAX_TRACES).skip(1) {
+        if stop.load(Ordering::Relaxed) {
+            break;
+        }
+        let Some(case) = failures.explain(finding, None)? else { break };
+        later.push(case);
+    }
+    Ok(later)
+}
+
+/// Returns the signature and the path of each draft besides those of the `kept` findings.
+fn other_drafts(drafts: &Drafts, kept: &[Finding]) -> Vec<(String, PathBuf)> {
+    let kept: Vec<String> = kept.iter().map(|finding| finding.anomaly.signature()).collect();
+    drafts.list().into_iter().filter(|(signature, _)| !kept.contains(signature)).collect()
+}
+
+/// Deletes the drafts that fail only from a snapshot, and not in a run from the start. The `kept`
+/// findings are not checked again.
+fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, kept: &[Finding]) {
+    for (signature, path) in other_drafts(drafts, kept) {
+        let Ok(case) = SavedCase::read(&path) else { continue };
+        let replay = unless_abandoned(|| subject.cases().replay(&case, true));
+        if matches!(replay, Some(Ok(replay)) if !replay.outcome.verdict.is_violated()) {
+            drafts.discard(&signature);
+        }
+    }
+}
+
+/// Replays a subject's saved cases, and returns the result of a search without new cases.
+fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
+    let name = subject.name();
+    let caller = plan.caller.clone();
+    let mut report = Report::empty(&name);
+    let mut replayed = Vec::new();
+    let mut unclaimed = Vec::new();
+
+    // A mutant would change the verdicts of the saved cases.
+    if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
+        replayed = replay_own_cases(subject, plan, &mut report);
+
+        let owner = match caller {
+            Caller::Scenario(_) => Owner::Scenario(&name),
+            Caller::Test { .. } => Owner::Test(&name),
+            Caller::Command { .. } => Owner::System(&name),
+        };
+        let check = || check_unclaimed(owner, &plan.saved[0], subject.cases());
+        unclaimed = unless_abandoned(check).unwrap_or_default();
+    }
+
+    let files = prepare_files(subject, plan, &replayed);
+    let problems = replayed.iter().filter_map(Replayed::problem_with_story);
+    let contradicted = problems.chain(unclaimed.iter().cloned()).collect();
+    Explored {
+        report,
+        exhibit: None,
+        later: Vec::new(),
+        shard: None,
+        contradicted,
+        replayed,
+        unclaimed,
+        files,
+        caller,
+        inside: page::Inside::default(),
+    }
+}
+
+/// Replays the cases that are saved under the subject's name. Notes an interrupt in `report`.
+fn replay_own_cases(subject: &dyn Subject, plan: &Plan, report: &mut Report) -> Vec<Replayed> {
+    let name = subject.name();
+    let caller = &plan.caller;
+    let paths: Vec<_> = plan.saved.iter().flat_map(|root| saved(&name, root)).collect();
+    // The cases of in-process nodes are so quick that each can have all of its neighbors.
+    let mut neighbors_left = if subject.has_slow_runs() { MAX_SLOW_NEIGHBORS } else { usize::MAX };
+
+    let mut replayed = Vec::new();
+    for (index, path) in paths.iter().enumerate() {
+        if let Caller::Command { .. } = caller {
+            print(&format!("{}: replaying {}", caller.title(&name), caller.shown(path)));
+        }
+        let share = neighbors_left.div_ceil(paths.len() - index);
+        let replay = || Replayed::new(subject.cases(), path, caller, share);
+        let Some(mut case) = unless_abandoned(replay) else {
+            report.interrupted = true;
+            break;
+        };
+        case.save_neighbor(&repro::folder(&plan.repros, &name, None), |path| caller.shown(path));
+        neighbors_left -= case.tried;
+        replayed.push(case);
+    }
+
+    // A fixed case may now end in a failure that the test ignores, which is no regression.
+    replayed.retain(|case| {
+        caller.is_scenario() || case.problem().is_none() || !case.is_ignored(&plan.budget)
+    });
+    replayed
+}
+
+/// Decides where new failures are saved, and which saved cases count as their duplicates.
+fn prepare_files(subject: &dyn Subject, plan: &Plan, replayed: &[Replayed]) -> Files {
+    let caller = &plan.caller;
+    // A single seed's case is not shrunk. In the source tree, it would keep a smaller one from
+    // being saved.
+    let is_temporary = plan.alone.is_some() && plan.repros == repro_dir();
+    let repros = if is_temporary { caller.temporary_repros() } else { plan.repros.clone() };
+
+    // Only a case that is known to fail as saved can stand for a new failure.
+    let mut stale = saved(&subject.name(), &repros);
+    stale.retain(|path| match replayed.iter().find(|case| case.path == *path) {
+        Some(case) => case.problem().is_some() || case.is_ignored(&plan.budget),
+        None => !caller.is_scenario(),
+    });
+
+    let drafts = AssertUnwindSafe(subject.drafts(&repros, &plan.budget).despite(stale));
+    Files { drafts, announced: Vec::new(), are_kept: (!caller.is_scenario()).into() }
+}
