@@ -6,6 +6,9 @@
 //! simplifies values within what the scenario's strategies can draw. It only edits the given case
 //! and never substitutes another, which might have a different bug with the same signature.
 //!
+//! A *candidate* is an edited copy of the best case so far, and replaces it if it fails in the same
+//! way. This file orders the passes and judges candidates. The submodules propose them.
+//!
 //! A scenario with slow runs has a quick pass of its own, which comes first. If that leaves a small
 //! case of a search's failure, the other passes are skipped.
 //!
@@ -20,6 +23,7 @@ mod effort;
 mod moves;
 mod needs;
 mod ops;
+mod passes;
 mod simpler;
 mod timing;
 mod triggers;
@@ -41,18 +45,12 @@ use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{Candidates, CaseFor, Pass, Scenario};
 use crate::run::signature::{self, panic_location};
 use crate::run::traced::Traced;
-use edit::{depends_on, remove_from, renumber, without_node};
-use node::{Map, NodeId};
+use node::Map;
 use ops::{Pool, own_draws};
 use proptest::test_runner::TestRunner;
-use simpler::shorter;
 use std::cell::OnceCell;
 use std::rc::Rc;
-use std::time::Duration;
-use triggers::{adjacent_places, injection_event};
-use world::case::Profile;
 use world::parts::STEP_LIMIT;
-use world::{EventKind, Fault, Kind, Origin, Place};
 
 /// The result of shrinking.
 #[derive(Clone, Debug)]
@@ -84,6 +82,9 @@ const STEP_FACTOR: u64 = 16;
 /// The most calls and faults in a result of [`Pass::Quick`] that needs no other pass.
 const FEW_PARTS: usize = 6;
 
+/// If more faults remain after the first removals, the shrinker tries lower fault rates.
+const MANY_FAULTS: usize = 3 * walk::FEW_FAULTS;
+
 /// The runs that [`Pass::Anchor`] gets beyond the limits of runs and time.
 const ANCHOR_RUNS: u64 = 20;
 
@@ -99,13 +100,17 @@ pub(crate) enum Depth {
 /// with `signature` is returned unchanged.
 #[doc(alias = "minimize")]
 pub fn shrink<S: Scenario>(scenario: &S, case: CaseFor<S>, signature: &str) -> Shrunk<CaseFor<S>> {
-    let (runner, effort) = (Runner::new(scenario, None), Effort::default());
-    let (case, deadline) = (erase::<S::Node>(&case), Deadline::new(&effort));
+    let runner = Runner::new(scenario, None);
+    let effort = Effort::default();
+    let case = erase::<S::Node>(&case);
+    let deadline = Deadline::new(&effort);
+
     let small = shrink_case(runner, case, signature, deadline, Depth::Thorough);
     let Shrunk { case, runs, steps, before, after, cut_short } = small;
     Shrunk { case: typed::<S>(&case), runs, steps, before, after, cut_short }
 }
 
+/// Implements [`shrink`] for any engine.
 pub(crate) fn shrink_case(
     runner: Runner<'_>,
     case: AnyCase,
@@ -115,14 +120,19 @@ pub(crate) fn shrink_case(
 ) -> Shrunk<AnyCase> {
     let runner = runner.for_shrinking();
     let first = Rc::new(runner.trace(&case));
-    let (outcome, (calls, faults)) = (&first.outcome, runner.size(&case));
+    let outcome = &first.outcome;
+    let (calls, faults) = runner.size(&case);
     let before = (calls, faults + first.record.drawn.len());
+
     let steps = match outcome.steps {
         STEP_LIMIT.. => STEP_LIMIT / STEP_FACTOR,
         steps => steps.saturating_mul(STEP_FACTOR),
     };
     let bounded = runner.with_step_limit(steps);
-    let limit = runner.scenario().shrink_runs().filter(|_| depth == Depth::Quick);
+    let max_runs = match depth {
+        Depth::Quick => runner.scenario().shrink_runs().unwrap_or(MAX_RUNS),
+        Depth::Thorough => MAX_RUNS,
+    };
     let mut shrinker = Shrinker {
         runner: bounded,
         signature,
@@ -131,11 +141,11 @@ pub(crate) fn shrink_case(
         deadline,
         best: case.clone(),
         runs: 0,
-        max_runs: limit.unwrap_or(MAX_RUNS),
+        max_runs,
         steps: 0,
         draws: own_draws(runner, &case),
         pool: OnceCell::new(),
-        recorded: (case.clone(), first.clone()),
+        recorded: Recorded { case: case.clone(), run: first.clone() },
     };
     // Every case that the shrinker has accepted fails, so an abandoned run loses no progress.
     let cut_short = unless_abandoned(|| shrinker.run_passes(runner, case, depth)).unwrap_or(true);
@@ -145,6 +155,7 @@ pub(crate) fn shrink_case(
     Shrunk { case, runs, steps, before, after, cut_short }
 }
 
+/// The state of shrinking one failure.
 struct Shrinker<'a> {
     runner: Runner<'a>,
     signature: &'a str,
@@ -154,15 +165,22 @@ struct Shrinker<'a> {
     /// Whether the original failure is within the scenario's focus, so candidates must be too.
     keeps_focus: bool,
     deadline: Deadline<'a>,
+    /// The smallest failing case so far.
     best: AnyCase,
     runs: u64,
     max_runs: u64,
     steps: u64,
     /// The generator's state before it drew the operation of each call, where that is known.
     draws: Map<u32, TestRunner>,
+    /// Operations that can replace those of the case. They are drawn on first use.
     pool: OnceCell<Pool>,
-    /// The case that was recorded last, and its record.
-    recorded: (AnyCase, Rc<Traced>),
+    recorded: Recorded,
+}
+
+/// The case that was recorded last. Where runs are costly, its record is reused.
+struct Recorded {
+    case: AnyCase,
+    run: Rc<Traced>,
 }
 
 impl<'a> Shrinker<'a> {
@@ -172,14 +190,14 @@ impl<'a> Shrinker<'a> {
         let quick = self.best.clone();
         if !is_done {
             self.own_pass(Pass::Unanchor);
-            self.run();
+            self.run_general_passes();
         }
 
         if !self.best_fails(unbounded) {
             // The result fails only under the reduced step limit, so start over without that limit.
             self.runner = unbounded;
             self.best = original;
-            self.run();
+            self.run_general_passes();
         }
 
         let cut_short = self.is_exhausted();
@@ -187,8 +205,11 @@ impl<'a> Shrinker<'a> {
             && unbounded.scenario().has_slow_runs()
             && unbounded.size(&quick) == unbounded.size(&self.best)
         {
+            // The unfinished passes have removed nothing, and the quick result is already anchored.
             self.best = quick;
         } else if !is_done {
+            // Anchors let the saved case survive changes in timing, so this pass gets a few runs
+            // even after a limit is reached.
             self.max_runs = self.runs + ANCHOR_RUNS;
             self.deadline = self.deadline.lifted();
             self.own_pass(Pass::Anchor);
@@ -207,16 +228,20 @@ impl<'a> Shrinker<'a> {
         calls + faults <= FEW_PARTS
     }
 
-    fn run(&mut self) {
+    /// Runs the passes that apply to every scenario.
+    fn run_general_passes(&mut self) {
         let found = self.best.clone();
         self.begin();
-        if self.best.faults.len() > 3 * walk::FEW_FAULTS {
+        if self.best.faults.len() > MANY_FAULTS {
             self.reduce_fault_rates(&found);
         }
         self.reduce();
         if self.replace_timing_faults() {
             self.reduce();
         }
+
+        // No single edit helps any more, so walk randomly among similar cases. Pinning only
+        // prepares for that walk, and is undone if the walk finds nothing.
         let reduced = self.best.clone();
         self.pin_faults();
         let pinned = self.best.clone();
@@ -228,13 +253,14 @@ impl<'a> Shrinker<'a> {
         }
     }
 
+    /// Makes the calls and faults independent of each other, and removes most of them.
     fn begin(&mut self) {
         self.own_pass(Pass::Choices { is_minimal: false });
         self.pin_calls();
         self.pin_faults();
         self.narrow_calls();
         self.drop_calls();
-        self.place_fates();
+        self.list_message_faults();
         self.drop_faults();
     }
 
@@ -255,6 +281,7 @@ impl<'a> Shrinker<'a> {
             self.simplify_values();
             self.own_pass(Pass::Choices { is_minimal: self.best == before });
             if self.best == before {
+                // This takes a quadratic number of runs, so it waits until nothing else helps.
                 self.drop_pairs();
             }
             if self.best == before || self.is_exhausted() {
@@ -263,12 +290,13 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Runs one of the scenario's passes.
+    /// Runs a pass that the scenario implements itself.
     fn own_pass(&mut self, pass: Pass) {
         if self.is_exhausted() {
             return;
         }
-        let (runner, case) = (self.runner, self.best.clone());
+        let runner = self.runner;
+        let case = self.best.clone();
         let offer = &mut |case: &AnyCase| {
             let fails = self.offer(case.clone());
             self.deadline.report_best(runner.size(&self.best));
@@ -278,77 +306,15 @@ impl<'a> Shrinker<'a> {
         runner.scenario().shrink_pass(pass, &case, with);
     }
 
-    /// Sets each call's time to its actual start, so that it no longer depends on the client's
-    /// previous call. A program starts its operation after its call is due, so that time would keep
-    /// growing, and its scenario's own passes do this instead.
-    fn pin_calls(&mut self) {
-        if self.runner.scenario().has_slow_runs() {
-            return;
-        }
-        let record = &self.record_best().record;
-        let begins = record.events.iter().filter_map(|event| match (event.what, event.origin) {
-            (EventKind::Invoke, Some(Origin::Call(call))) if event.incarnation == 0 => {
-                Some((call, Duration::from_nanos(event.at)))
-            }
-            _ => None,
-        });
-        let begins: Map<u32, Duration> = begins.collect();
-        self.edit(|case| {
-            for call in &mut case.calls {
-                call.at = begins.get(&call.id).copied().unwrap_or(call.at);
-            }
-        });
-    }
-
-    /// Makes each fault that is placed at an effect fire at that effect's time instead. An effect
-    /// is identified by a count, which would change if an unrelated call were removed.
-    /// `name_places` later moves the faults back to effects.
-    fn pin_faults(&mut self) {
-        let record = &self.record_best().record;
-        for index in 0..self.best.faults.len() {
-            let fault = &self.best.faults[index];
-            if let (Place::Effect { .. }, Some(at)) =
-                (&fault.place, injection_event(&record.events, fault))
-            {
-                let after = Duration::from_nanos(record.events[at].at + 1);
-                self.edit(|case| case.faults[index].place = Place::At(after));
-            }
-        }
-    }
-
-    /// Tries to remove two items at once, for every pair among the calls and faults, since some can
-    /// only be removed together.
-    fn drop_pairs(&mut self) {
-        let mut first = 0;
-        while first < self.best.calls.len() + self.best.faults.len() {
-            let mut second = first + 1;
-            while second < self.best.calls.len() + self.best.faults.len() {
-                let calls = self.best.calls.len();
-                let took = self.edit(|case| {
-                    for index in [second, first] {
-                        if index >= calls && index - calls < case.faults.len() {
-                            case.faults.remove(index - calls);
-                        } else if index < calls {
-                            drop_call(case, index..index + 1);
-                        }
-                    }
-                });
-                if !took {
-                    second += 1;
-                }
-            }
-            first += 1;
-        }
-    }
-
     /// Returns the record of the best case, or an empty one if no candidate can run any more.
     fn record_best(&mut self) -> Rc<Traced> {
         if self.is_exhausted() {
-            return Rc::new((self.recorded.1.outcome.clone(), Record::default()).into());
-        } else if self.recorded.0 != self.best || !self.runner.properties().has_costly_runs {
-            self.recorded = (self.best.clone(), Rc::new(self.runner.trace(&self.best)));
+            return Rc::new((self.recorded.run.outcome.clone(), Record::default()).into());
+        } else if self.recorded.case != self.best || !self.runner.properties().has_costly_runs {
+            let run = Rc::new(self.runner.trace(&self.best));
+            self.recorded = Recorded { case: self.best.clone(), run };
         }
-        self.recorded.1.clone()
+        self.recorded.run.clone()
     }
 
     fn is_exhausted(&self) -> bool {
@@ -392,168 +358,10 @@ impl<'a> Shrinker<'a> {
         self.is_same_failure(&outcome)
     }
 
+    /// Offers an edited copy of the best case. Returns whether it was accepted.
     fn edit(&mut self, edit: impl FnOnce(&mut AnyCase)) -> bool {
         let mut candidate = self.best.clone();
         edit(&mut candidate);
         self.offer(candidate)
-    }
-
-    /// Removes chunks of a list: halves first, then smaller chunks, then single items.
-    fn drop_chunks(
-        &mut self,
-        length: impl Fn(&AnyCase) -> usize,
-        drop: impl Fn(&mut AnyCase, std::ops::Range<usize>),
-    ) {
-        let count = length(&self.best);
-        let halve = |size: usize, _length| if size > 1 { size.div_ceil(2) } else { 0 };
-
-        remove_chunks(count, count.div_ceil(2), halve, |chunk| {
-            self.edit(|case| drop(case, chunk));
-            length(&self.best)
-        });
-    }
-
-    fn drop_calls(&mut self) {
-        self.drop_chunks(|case| case.calls.len(), drop_call);
-    }
-
-    fn drop_faults(&mut self) {
-        self.drop_chunks(|case| case.faults.len(), |case, range| drop(case.faults.drain(range)));
-        let scenario = self.runner.scenario();
-        self.drop_chunks(
-            |case| scenario.own_faults(&case.nodes).len(),
-            |case, range| {
-                for (id, _) in &scenario.own_faults(&case.nodes)[range] {
-                    scenario.remove_own_fault(&mut case.nodes, *id);
-                }
-            },
-        );
-    }
-
-    /// Replaces the network's random message faults with an explicit list of those that occurred,
-    /// so that they can be removed individually.
-    fn place_fates(&mut self) {
-        if self.best.network.fates().is_empty() {
-            return;
-        }
-        let drawn = self.record_best().record.drawn.clone();
-        self.edit(|case| {
-            case.network = case.network.calm();
-            let free = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
-            let placed = (free..).zip(drawn).map(|(id, drawn)| Fault {
-                id,
-                place: Place::Message(drawn.address),
-                kind: drawn.kind,
-            });
-            case.faults.extend(placed);
-        });
-    }
-
-    fn drop_nodes(&mut self) {
-        for node in (0..self.best.nodes.len() as u16).rev().map(NodeId) {
-            if let Some(candidate) = without_node(self.runner.scenario(), &self.best, node) {
-                self.offer(candidate);
-            }
-        }
-    }
-
-    /// Removes clients without calls, and tries to merge each other client into the previous one.
-    fn drop_clients(&mut self) {
-        for client in (0..self.best.clients.count).rev() {
-            let servers = self.best.nodes.len() as u16;
-            let machine = NodeId(servers + client);
-            let used = self.best.calls.iter().any(|call| call.client == client);
-            let mut candidate = self.best.clone();
-            if used {
-                if client == 0 {
-                    continue;
-                }
-                let calls = candidate.calls.iter_mut();
-                calls.filter(|c| c.client == client).for_each(|c| c.client = client - 1);
-            }
-            if candidate.clients.count == 1 {
-                continue;
-            }
-            candidate.clients.count -= 1;
-            for call in candidate.calls.iter_mut().filter(|c| c.client > client) {
-                call.client -= 1;
-            }
-            if !used {
-                candidate.faults.retain(|fault| !depends_on(fault, machine));
-                candidate.faults.iter_mut().for_each(|fault| remove_from(fault, machine));
-            }
-            let moved = |n: NodeId| n > machine || n == machine && used;
-            renumber(&mut candidate, |n| if moved(n) { NodeId(n.0 - 1) } else { n });
-            self.offer(candidate);
-        }
-    }
-
-    /// Simplifies the network and disk settings.
-    fn calm(&mut self) {
-        self.edit(|case| case.network.profile = Profile::Datagram);
-        self.edit(|case| case.sync = Duration::ZERO);
-        self.edit(|case| {
-            case.network.fastest = Duration::from_millis(1);
-            case.network.slowest = Duration::from_millis(1);
-        });
-        self.edit(|case| case.network.slowest = case.network.fastest);
-    }
-
-    fn simplify_faults(&mut self) {
-        for index in 0..self.best.faults.len() {
-            for kind in simpler(&self.best.faults[index].kind) {
-                if self.edit(|case| case.faults[index].kind = kind) {
-                    break;
-                }
-            }
-        }
-    }
-
-    /// Moves faults to a nearby effect that names its type of message or record, unless they are at
-    /// such an effect already. Applies to faults placed at a time or at an effect. The repro is
-    /// then easier to read, and survives changes in timing.
-    fn name_places(&mut self) {
-        for index in 0..self.best.faults.len() {
-            let fault = self.best.faults[index].clone();
-            let named = match &fault.place {
-                Place::At(_) => false,
-                Place::Effect { effect, .. } => effect.variant.is_some(),
-                Place::Message(_) | Place::Call(_) => continue,
-            };
-            let clock = matches!(
-                fault.kind,
-                Kind::Rate { .. } | Kind::WallOffset { .. } | Kind::WallDrift { .. }
-            );
-            if named || clock {
-                continue;
-            }
-            let run = self.record_best();
-            let record = &run.record;
-            let engine = self.runner.engine().zip(injection_event(&record.events, &fault));
-            let own = engine.and_then(|(engine, at)| engine.places_near(&run, at));
-            for place in own.unwrap_or_else(|| adjacent_places(&record.events, &fault)) {
-                if self.edit(|case| case.faults[index].place = place) {
-                    break;
-                }
-            }
-        }
-    }
-
-    fn simplify_values(&mut self) {
-        for index in 0..self.best.calls.len() {
-            self.simplify_op(index);
-            let at = self.best.calls[index].at;
-            for simpler in shorter(at) {
-                if self.edit(|case| case.calls[index].at = simpler) {
-                    break;
-                }
-            }
-        }
-        for index in 0..self.best.faults.len() {
-            if let Place::At(at) = self.best.faults[index].place {
-                let whole = Duration::from_millis(at.as_millis() as u64);
-                self.edit(|case| case.faults[index].place = Place::At(whole));
-            }
-        }
     }
 }

@@ -1,5 +1,5 @@
 //! Replaces a fault that only shifts timing, such as a clock rate, by the one late message that
-//! matters. Where runs are cheap, the random walk does that.
+//! matters. Only engines with costly runs need this pass: on others, `walk` finds such a change.
 
 use super::Shrinker;
 use super::simpler::time_mut;
@@ -16,8 +16,11 @@ const TIMING: Faults =
 /// The maximum number of messages to try for one fault.
 const MAX_MESSAGES: usize = 40;
 
+/// The delay that stands for a fault without a duration, such as a clock rate.
+const DEFAULT_DELAY: Duration = Duration::from_millis(50);
+
 impl Shrinker<'_> {
-    /// Returns whether a fault was replaced.
+    /// Tries to replace each timing fault with a delayed message. Returns whether any was replaced.
     pub(super) fn replace_timing_faults(&mut self) -> bool {
         if !self.runner.properties().has_costly_runs
             || !self.runner.shape().faults.has(FaultKind::Delay)
@@ -33,19 +36,23 @@ impl Shrinker<'_> {
         self.best != before
     }
 
+    /// Tries delays of three lengths on the messages of the run without the fault at `index`.
     fn replace_by_delay(&mut self, index: usize) {
         let mut without = self.best.clone();
         let Fault { id, mut kind, .. } = without.faults.remove(index);
         let own = match kind {
             Kind::SlowLink { by, .. } | Kind::SlowSync { by, .. } => by,
-            _ => time_mut(&mut kind).map_or(Duration::from_millis(50), |time| *time),
+            _ => time_mut(&mut kind).map_or(DEFAULT_DELAY, |time| *time),
         };
+        // Just over a round trip, so that a request and its reply can overtake the message.
         let short = 2 * without.network.slowest + Duration::from_millis(1);
-        let events = self.runner.record(&without).1.events;
-        let messages = messages(&events);
+
+        let (_, record) = self.runner.record(&without);
+        let messages = messages(&record.events);
         for by in [short, own, MAX_DELAY] {
             for address in messages.iter().take(MAX_MESSAGES) {
-                let (place, mut faults) = (Place::Message(*address), without.faults.clone());
+                let place = Place::Message(*address);
+                let mut faults = without.faults.clone();
                 faults.insert(index, Fault { id, place, kind: Kind::Delay { by } });
                 if self.offer(AnyCase { faults, ..without.clone() }) {
                     return;

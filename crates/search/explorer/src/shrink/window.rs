@@ -10,11 +10,18 @@ use std::collections::BTreeSet;
 const SHORT: usize = 32;
 
 impl Shrinker<'_> {
+    /// Removes the last and then the first calls of a long workload, if runs are costly.
     pub(super) fn narrow_calls(&mut self) {
         if self.best.calls.len() <= SHORT || !self.runner.properties().has_costly_runs {
             return;
         }
         self.edit(|case| case.calls.sort_dyn_by_key(|call| call.at));
+        self.drop_last_calls();
+        self.drop_first_calls();
+    }
+
+    /// Finds the shortest prefix of the calls that still fails.
+    fn drop_last_calls(&mut self) {
         // The failure needs more than this many of the first calls.
         let mut too_few = 0;
         while too_few + 1 < self.best.calls.len() {
@@ -23,16 +30,25 @@ impl Shrinker<'_> {
                 too_few = count;
             }
         }
+    }
+
+    /// Finds the shortest suffix that still fails, but keeps each client's first call.
+    fn drop_first_calls(&mut self) {
+        // The failure needs more than this many of the last calls.
         let mut too_few = 0;
         loop {
             // A client's first call may open the connection that its later calls use.
             let mut clients = BTreeSet::new();
-            let calls = self.best.calls.iter().enumerate();
-            let later = calls.filter(|(_, call)| !clients.insert(call.client));
-            let later: Vec<usize> = later.map(|(index, _)| index).collect();
+            let mut later = Vec::new();
+            for (index, call) in self.best.calls.iter().enumerate() {
+                if !clients.insert(call.client) {
+                    later.push(index);
+                }
+            }
             if too_few + 1 >= later.len() {
                 return;
             }
+
             let count = too_few.midpoint(later.len());
             let early = later[..later.len() - count].iter().rev();
             if !self.edit(|case| early.for_each(|&index| drop_call(case, index..index + 1))) {
