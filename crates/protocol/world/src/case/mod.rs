@@ -22,6 +22,12 @@ pub const MAX_NODES: usize = 64;
 /// every pair of machines (nodes and clients).
 pub const MAX_CLIENTS: u16 = 1000;
 
+/// The latest end of a run.
+const MAX_END: Duration = Duration::from_secs(1_000_000);
+
+/// The largest rate error of a clock, in parts per million. At -1,000,000 it would stand still.
+const MAX_PPM: u64 = 900_000;
+
 /// The seed of all random choices in a run. Written in hexadecimal, such as `0x29`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -339,10 +345,7 @@ impl<Op, Config> Case<Op, Config> {
             format!("nodes: found {}, expected 1 to {MAX_NODES}", self.nodes.len()),
         )?;
         expect(self.heal_at <= self.end_at, "heal_at: expected at most end_at".to_owned())?;
-        expect(
-            self.end_at <= Duration::from_secs(1_000_000),
-            "end_at: expected at most 1,000,000 s".to_owned(),
-        )?;
+        expect(self.end_at <= MAX_END, "end_at: expected at most 1,000,000 s".to_owned())?;
         expect(
             self.network.fastest <= self.network.slowest,
             "network.fastest: expected at most network.slowest".to_owned(),
@@ -366,7 +369,8 @@ impl<Op, Config> Case<Op, Config> {
             let Some(latest) = latest.get_mut(usize::from(call.client)) else {
                 return reject("no such client".to_owned());
             };
-            if latest.replace(call.id) > Some(call.id) {
+            let previous = latest.replace(call.id);
+            if previous.is_some_and(|previous| previous > call.id) {
                 return reject("each client's ids must increase".to_owned());
             }
             if call.to.index() >= self.nodes.len() {
@@ -384,6 +388,8 @@ impl<Op, Config> Case<Op, Config> {
             if !ids.insert(fault.id) {
                 return Err(format!("{place}: duplicate id"));
             }
+
+            // Only partitions and slow links can name clients.
             let limit = match fault.kind {
                 Kind::Cut { .. } | Kind::SlowLink { .. } => machines,
                 _ => self.nodes.len(),
@@ -393,22 +399,19 @@ impl<Op, Config> Case<Op, Config> {
             {
                 return Err(format!("{place}: no node {node}"));
             }
-            match fault.place {
-                Place::Effect { node, .. } if node.index() >= machines => {
-                    return Err(format!("{place}: no node {node}"));
-                }
-                _ => {}
+            if let Place::Effect { node, .. } = fault.place
+                && node.index() >= machines
+            {
+                return Err(format!("{place}: no node {node}"));
             }
+
             if !fault.has_valid_place() {
                 return Err(format!("{place}: a fault of this kind cannot be placed there"));
             }
-            match &fault.kind {
-                Kind::Rate { ppm, .. } | Kind::WallDrift { ppm, .. }
-                    if ppm.unsigned_abs() > 900_000 =>
-                {
-                    return Err(format!("{place}: expected at most 900,000 ppm"));
-                }
-                _ => {}
+            if let Kind::Rate { ppm, .. } | Kind::WallDrift { ppm, .. } = fault.kind
+                && ppm.unsigned_abs() > MAX_PPM
+            {
+                return Err(format!("{place}: expected at most 900,000 ppm"));
             }
         }
         Ok(())

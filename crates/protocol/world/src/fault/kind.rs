@@ -40,14 +40,14 @@ pub enum Direction {
 
 /// The machines that a [`Kind::Cut`] lists.
 pub struct Sides {
-    /// Those that are cut off from all that it does not list.
+    /// The machines listed once, which are separated from all unlisted ones.
     pub cut_off: Vec<NodeId>,
-    /// Those that are on both sides.
+    /// The machines listed twice, which are on both sides and so reach every machine.
     pub bridges: Vec<NodeId>,
 }
 
 impl Sides {
-    /// Reads the list of a partition.
+    /// Divides the `nodes` of a partition by how often they are listed.
     pub fn of(nodes: &[NodeId]) -> Self {
         let mut sides = Self { cut_off: Vec::new(), bridges: Vec::new() };
         for node in nodes {

@@ -1,7 +1,7 @@
 //! Faults as data: their kinds, their parameters and where they are injected.
 //!
-//! To add a fault, declare it in `kind.rs`, describe it in `describe.rs`, and implement it in
-//! `model/adversary.rs`. Every simulated engine then supports it.
+//! To add a fault, declare it in `table.rs` and `kind.rs`, describe it in `describe.rs`, and
+//! implement it in `model/adversary.rs`. Every simulated engine then supports it.
 
 mod describe;
 pub(crate) mod kind;

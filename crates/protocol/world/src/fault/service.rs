@@ -1,5 +1,8 @@
-//! The faults that only services and programs have. [`FaultKind`] is exhaustive, so their kinds are
-//! a type of their own, but a set of [`Faults`] can hold both.
+//! The faults that only services and programs have: their kinds, and the parameters of broken
+//! connections ([`Phase`], [`Breakage`]) and of failed name lookups ([`LookupFault`]).
+//!
+//! [`FaultKind`] is exhaustive, so these kinds are a type of their own, [`ServiceKind`]. An
+//! [`AnyKind`] is either, and a set of [`Faults`] can hold both.
 
 use super::table::ServiceKind;
 use super::{FaultKind, Faults};
@@ -61,15 +64,17 @@ impl fmt::Display for AnyKind {
     }
 }
 
-/// Parses a list such as `crash,reset`, or `none`. In it, `default` stands for these kinds.
+/// Parses a list such as `crash,reset`, or `none`. The word `default` stands for the set `default`.
 ///
 /// # Errors
 /// Returns the first word that names no kind.
 pub fn parse_kinds(list: &str, default: Faults) -> Result<Faults, &str> {
+    if list.trim() == "none" {
+        return Ok(Faults::NONE);
+    }
+
     let mut kinds = Faults::NONE;
-    for name in
-        list.split(',').map(str::trim).filter(|name| !name.is_empty() && list.trim() != "none")
-    {
+    for name in list.split(',').map(str::trim).filter(|name| !name.is_empty()) {
         kinds = match name {
             "default" => kinds.and(default),
             _ => kinds.with(name.parse::<AnyKind>().map_err(|()| name)?),
@@ -140,18 +145,19 @@ impl Breakage {
 pub struct ErrorStatus(u16);
 
 impl ErrorStatus {
-    /// 429.
+    /// 429 Too Many Requests.
     pub const THROTTLED: Self = Self(429);
     /// 503, which is the one that every client library retries.
     pub const UNAVAILABLE: Self = Self(503);
-    /// All of them.
+    /// Every status that a fault can give.
     pub const ALL: [Self; 5] =
         [Self::THROTTLED, Self(500), Self(502), Self::UNAVAILABLE, Self(504)];
 
-    /// Returns whether the request may have taken effect. Any proxy can give a gateway's errors
-    /// then. But callers may trust a 429, and a service may promise that its 500 has rolled back.
+    /// Returns whether a request with this status may still have taken effect. A proxy can send
+    /// 502, 503 or 504 after the server has done the work. But callers may trust a 429, and a
+    /// service may promise that a 500 has been rolled back.
     pub fn may_follow_effect(self) -> bool {
-        self.0 > 500
+        matches!(self.0, 502..=504)
     }
 
     /// Returns the words after its number in a status line.
@@ -161,7 +167,8 @@ impl ErrorStatus {
             500 => "Internal Server Error",
             502 => "Bad Gateway",
             503 => "Service Unavailable",
-            _ => "Gateway Timeout",
+            504 => "Gateway Timeout",
+            other => unreachable!("{other} is not in `ErrorStatus::ALL`"),
         }
     }
 }

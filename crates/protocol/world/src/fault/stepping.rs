@@ -2,7 +2,8 @@
 //!
 //! A service's case stores them, and the simulated kernel carries them out by single-stepping a
 //! thread. A *stretch* is what a thread runs from one system call to its next. A *stop* is a
-//! preemption within a stretch.
+//! preemption within a stretch. A *rival* is another thread that could run meanwhile, and a
+//! *window* is the code between two atomic instructions, where a race with it can happen.
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub struct Instruction {
 pub struct Stepping {
     /// Makes the choices differ from those of another run with the same seed.
     pub seed: u32,
-    /// The most steps of the machine in a run.
+    /// The most instructions that the machine single-steps in a run.
     pub budget: u32,
     /// Whether threads that have started another are left alone. They often only wait for those.
     pub only_workers: bool,
@@ -55,8 +56,9 @@ impl Stepping {
 #[serde(rename_all = "snake_case")]
 pub enum Stops {
     /// Before each atomic instruction, unless another thread has passed it more often. A thread
-    /// that is behind thus catches up, and two with the same code enter each window together. On
-    /// its way to the other, it may pass this many of its own, as after a wait for a lock.
+    /// that is behind thus catches up, and two with the same code enter each window together.
+    /// The value is how many other atomic instructions a thread may pass while it catches up, as
+    /// it must after waiting for a lock.
     InStep(u32),
     /// Before one in this many atomic instructions. Threads drift past each other, which also
     /// aligns the windows of different code.

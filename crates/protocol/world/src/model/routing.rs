@@ -3,6 +3,9 @@
 //! A message's fate (delay, loss, duplication, corruption) is chosen when it is sent. Partitions,
 //! broken connections and the state of the receiver are checked when it arrives. Between the send
 //! and the arrival, the engine keeps the payload in its own queue.
+//!
+//! Times and delays are virtual nanoseconds. A fault is *effective* once it has affected the run,
+//! which a search counts to show that its faults were exercised.
 
 use super::adversary::Host;
 use super::environment::Environment;
@@ -50,7 +53,7 @@ impl Header {
     }
 }
 
-/// A message's header and its arrival time.
+/// A message's arrival time and its header.
 pub type Delivery = (u64, Header);
 
 impl Environment {
@@ -58,8 +61,17 @@ impl Environment {
     fn new_header(&mut self, from: NodeId, to: NodeId, origin: OriginId) -> Header {
         let nth = self.origins.next(origin, from, to);
         self.sent += 1;
-        let (counts, sent) = (Faults::NONE, self.sent);
-        Header { from, to, origin, nth, counts, corrupt: false, lost: false, sent, epoch: 0 }
+        Header {
+            from,
+            to,
+            origin,
+            nth,
+            counts: Faults::NONE,
+            corrupt: false,
+            lost: false,
+            sent: self.sent,
+            epoch: 0,
+        }
     }
 
     /// Returns the address by which a case refers to this message.
@@ -99,6 +111,7 @@ impl Environment {
         (header, fate)
     }
 
+    /// Applies the case's faults on this message, and records its fate if the run is recorded.
     fn place_fates(&mut self, address: Address, fate: &mut Fate) {
         if !self.healed {
             self.plan.place_fates(address, fate);
@@ -209,6 +222,6 @@ impl TraceEvent {
     /// Returns the reason and the payload that [`Environment::drop_message`] has stored.
     #[doc(hidden)]
     pub fn dropped(&self) -> Option<(&str, &str)> {
-        self.text.split_once(": ").filter(|_| self.what == EventKind::Drop)
+        if self.what == EventKind::Drop { self.text.split_once(": ") } else { None }
     }
 }
