@@ -59,7 +59,9 @@ fn show_bug(introduction: &str, scenario: &dyn AnyScenario) {
     let found = scenario
         .try_exhibit(&report, finding, &budget.narrow, Some(&Effort::default()))
         .expect("the catalog is deterministic");
-    let (seed, name) = (report.token(finding), scenario.name());
+
+    let seed = report.token(finding);
+    let name = scenario.name();
     let flags = seed.flags(&budget.narrow).join(" ");
     println!("{}\n", found.story.join("\n"));
     println!("  VIOLATED   {}", found.anomaly.to_string().replace("; ", ";\n             "));

@@ -1,5 +1,9 @@
 //! The interface between a subject under test and the code that drives it. A protocol, a service
 //! and a store implement it, so they share one test runner and one set of commands.
+//!
+//! A *draft* is a failing case that is saved before it is shrunk. A *neighbor* is a slightly
+//! changed copy of a saved case. A *shard* is one machine's share of a search. [`OnEngine`]
+//! implements the interface for any scenario.
 
 pub use crate::case::runner::RERUN_EVERY;
 pub use crate::report::replayed::Checked;
@@ -97,7 +101,8 @@ impl Export {
     /// # Errors
     /// If the directory has an entry, or is a file.
     pub fn check_empty(&self) -> Result<(), Error> {
-        let (to, shown) = (&self.to, self.to.display());
+        let to = &self.to;
+        let shown = to.display();
         if to.read_dir().is_ok_and(|mut entries| entries.next().is_some()) || to.is_file() {
             let message = format!("{shown} already exists: expected a new or empty directory");
             return Err(Error::File(message));
@@ -132,6 +137,7 @@ pub trait Cases: Sync {
 
     /// Returns what a case's page shows besides its trace.
     fn inside(&self, case: &SavedCase) -> Inside {
+        // The page is useful without an explanation, so an error only leaves that out.
         Inside::explained(self.why(case).ok().flatten())
     }
 }
@@ -212,12 +218,21 @@ pub struct Summary {
 }
 
 /// Runs `work`, while another thread calls `on_tick` every `tick`, with the count so far.
-pub fn ticking<T>(tick: Duration, on_tick: impl FnMut(u64) + Send, work: impl FnOnce() -> T) -> T {
+pub fn ticking<T>(
+    tick: Duration,
+    mut on_tick: impl FnMut(u64) + Send,
+    work: impl FnOnce() -> T,
+) -> T {
     std::thread::scope(|scope| {
         // The sender is dropped when `work` returns or panics.
         let (_working, done) = channel::<()>();
-        let waits = move |_: &u64| done.recv_timeout(tick) == Err(RecvTimeoutError::Timeout);
-        scope.spawn(move || (1..).take_while(waits).for_each(on_tick));
+        scope.spawn(move || {
+            let mut count = 0;
+            while done.recv_timeout(tick) == Err(RecvTimeoutError::Timeout) {
+                count += 1;
+                on_tick(count);
+            }
+        });
         work()
     })
 }
@@ -231,7 +246,9 @@ pub fn save_findings(progress: &Progress, drafts: &Drafts, saved: &mut usize) ->
         let signature = finding.anomaly.signature();
         format!("{case} fails: {signature}\n  {}", drafts.save_and_describe(finding))
     };
-    found.iter().skip(std::mem::replace(saved, found.len())).map(save).collect()
+
+    let already_saved = std::mem::replace(saved, found.len());
+    found.iter().skip(already_saved).map(save).collect()
 }
 
 /// A scenario on an engine.
@@ -288,6 +305,7 @@ impl Cases for OnEngine<'_> {
         let engine = self.engine().filter(|engine| engine.properties().exports_disks);
         let engine = engine
             .ok_or_else(|| refuse("expected the case of a store, a service or a system".into()))?;
+
         let scenario = self.scenario.erased();
         let case = parse_any(scenario, path, text)?.case;
         let names = &scenario.machine_names(&case)[..case.nodes.len()];
@@ -297,9 +315,11 @@ impl Cases for OnEngine<'_> {
         };
         let expected = || refuse(format!("expected --machine with one of {}", names.join(", ")));
         let node = node.ok_or_else(expected)?;
+
         export.check_empty()?;
         let disk = Disk { node: NodeId(node as u16), crash: export.crash, to: export.to.clone() };
         engine.export(&for_engine(scenario, &case).map_err(refuse)?, &disk).map_err(refuse)?;
+
         let when = export.crash.map_or("at the end".into(), |nth| format!("after crash {nth}"));
         Ok(format!("wrote the files of {} {when} to {}", names[node], export.to.display()))
     }
@@ -351,8 +371,11 @@ impl Subject for OnEngine<'_> {
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
         // On other engines each livelocked run lasts until its deadline, too slow to shrink.
-        let ends = self.engine().is_none() || finding.anomaly.class != "livelock";
-        match self.scenario.try_exhibit(report, finding, &self.narrow, effort.filter(|_| ends)) {
+        let is_too_slow = self.engine().is_some() && finding.anomaly.class == "livelock";
+        let effort = if is_too_slow { None } else { effort };
+
+        match self.scenario.try_exhibit(report, finding, &self.narrow, effort) {
+            // On a nondeterministic engine, a failure that does not repeat is no defect.
             Err(_) if self.engine().is_some_and(|engine| !engine.is_deterministic()) => Ok(None),
             result => result.map(Some),
         }

@@ -1,4 +1,4 @@
-//! The HTML page of a run, a history or a campaign: one file that loads nothing else.
+//! The HTML page of a run, a history or a search: one file that loads nothing else.
 //!
 //! The page's source is the TypeScript in `web/`, and its bundle `page.js` is committed. The page's
 //! input is JSON in the format of `web/data.ts`. [`printable`] does for terminals what the page

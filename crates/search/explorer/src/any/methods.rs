@@ -3,6 +3,10 @@
 //!
 //! These methods are compiled again for each scenario that is used without [`boxed`], so they must
 //! stay short.
+//!
+//! The methods that return only an `Option` have released signatures without an error. They return
+//! `None` for a case that does not repeat, which [`AnyScenario::try_exhibit`] reports as
+//! [`Broken`].
 
 use super::interface::{AnyScenario, On};
 use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken};
@@ -117,15 +121,18 @@ impl<S: AsErased> AnyScenario for S {
     }
 
     fn replay_on(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
-        replay(Runner::new(self.erased(), engine), path, text, true)
+        let repeat = true;
+        replay(Runner::new(self.erased(), engine), path, text, repeat)
     }
 
     fn replay_once(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
-        replay(Runner::new(self.erased(), engine), path, text, false)
+        let repeat = false;
+        replay(Runner::new(self.erased(), engine), path, text, repeat)
     }
 
     fn replay_within(&self, path: &Path, text: &str, steps: u64) -> Result<Replay, ReproError> {
-        replay(Runner::new(self.erased(), None).with_step_limit(steps), path, text, false)
+        let repeat = false;
+        replay(Runner::new(self.erased(), None).with_step_limit(steps), path, text, repeat)
     }
 
     fn shrink(

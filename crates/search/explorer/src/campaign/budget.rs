@@ -182,10 +182,12 @@ impl Progress {
         })
     }
 
+    /// Adds a finding, unless one with its signature or with the line of its panic is listed.
     pub(super) fn add_finding(&self, finding: Option<&Finding>) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(finding) = finding else { return };
-        let (new, line) = (&finding.anomaly, signature::panic_location(&finding.anomaly));
+        let new = &finding.anomaly;
+        let line = signature::panic_location(new);
         let is_same = |known: &Anomaly| {
             known.signature() == new.signature()
                 || line.is_some() && signature::panic_location(known) == line

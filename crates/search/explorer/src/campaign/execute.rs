@@ -1,4 +1,8 @@
-//! Runs a campaign's cases in blocks, on several threads.
+//! Runs a search's cases on several threads. The code calls a search a *campaign*.
+//!
+//! The cases are numbered, and divided into *blocks* of consecutive ones. Each thread takes the
+//! next block, and the results are merged in block order, so a report does not depend on the number
+//! of threads. A *shard* is the share of one machine, and a *sweep* is a systematic search.
 
 use super::budget::{Budget, Progress};
 use super::results::{Broken, Report};
@@ -11,9 +15,10 @@ use crate::run::abandon::unless_abandoned;
 use crate::run::engine::{Counted, Judged};
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
-use crate::search::{Replay, Search, Strategy, Sweep};
+use crate::search::{Replay, Search, Strategy, Sweep, Tried};
 use checkers::Anomaly;
 use std::num::NonZero;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -27,6 +32,7 @@ pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) 
     run(scenario, budget, progress)
 }
 
+/// Implements [`explore`] for a type-erased scenario.
 pub(crate) fn run(scenario: &dyn Erased, budget: &Budget, progress: &Progress) -> Report {
     let Executed { merged, elapsed, interrupted } =
         execute(scenario, budget, progress, Part::From(0));
@@ -46,7 +52,10 @@ pub fn explore_while<S: Scenario>(
     loop {
         let report =
             done.merged.total.clone().report(scenario, &budget, done.elapsed, done.interrupted);
-        let Some(seeds) = budget.only.is_none().then(|| next_length(&report)).flatten() else {
+        if budget.only.is_some() {
+            return report;
+        }
+        let Some(seeds) = next_length(&report) else {
             return report;
         };
 
@@ -85,36 +94,28 @@ pub(super) fn execute(
     let is_shard = matches!(part, Part::Shard(_));
     let started = Instant::now();
     let seeds = if budget.only.is_some() { 1 } else { budget.seeds };
-    let engine = budget.narrow.engine.as_ref();
     let runner = budget.narrow.runner(scenario);
     let campaign = budget.campaign_for(scenario);
     let deadline = budget.time.and_then(|time| started.checked_add(time));
+
     let sweep = (budget.effective_strategy() == Strategy::Sweep)
         .then(|| Sweep::new(runner, &budget.narrow, campaign));
     // A sweep ends on its own, so its budget may be `u64::MAX`. Cap it, so that computing the end
     // of the last block cannot overflow.
     let seeds = if sweep.is_some() { seeds.min(u64::MAX / 2) } else { seeds };
-    let blocks = match engine {
-        // Each thread needs its own snapshot of a batch, which a short campaign does not repay.
-        Some(_) if runner.has_snapshots() => {
-            let is_short = seeds <= SHORT_CAMPAIGN && !is_shard;
-            Blocks {
-                size: if is_short { BATCH_CASES } else { BATCH_CASES / 2 },
-                large_from: u64::MAX,
-            }
-        }
-        Some(_) => Blocks { size: 1, large_from: u64::MAX },
-        None => Blocks { size: BLOCK, large_from: budget.effective_strategy().random_prefix() },
-    };
+
+    let is_short = seeds <= SHORT_CAMPAIGN && !is_shard;
+    let blocks = Blocks::new(runner, budget, is_short);
     let (from, to) = match part {
         Part::From(index) => (index, seeds),
         Part::Shard(range) => {
             let (from, to) = range(seeds);
-            [from, to].map(|index| blocks.span(blocks.starting_at(index)).0.min(seeds)).into()
+            (blocks.round_up(from).min(seeds), blocks.round_up(to).min(seeds))
         }
     };
     let end_block = blocks.starting_at(to);
     let first = if from < to { blocks.containing(from) } else { end_block };
+
     let shared = Workers {
         blocks,
         runner,
@@ -129,18 +130,8 @@ pub(super) fn execute(
         deadline,
         merged: Mutex::new(Merged::starting(first, from, is_shard)),
     };
-    let jobs = budget.jobs.or_else(|| engine?.jobs());
-    let jobs = jobs.or_else(|| std::thread::available_parallelism().ok());
-    let jobs = jobs.map_or(1, NonZero::get).min((end_block - first).max(1) as usize);
-    if jobs == 1 {
-        shared.work();
-    } else {
-        std::thread::scope(|scope| {
-            for _ in 0..jobs {
-                scope.spawn(|| shared.work());
-            }
-        });
-    }
+    shared.work_in_parallel(end_block - first);
+
     let mut merged = shared.merged.into_inner().unwrap_or_else(PoisonError::into_inner);
     merged.total.swept = shared.sweep.map(|sweep| {
         let is_over = || is_over(progress, deadline);
@@ -174,16 +165,38 @@ struct Blocks {
 }
 
 impl Blocks {
-    /// Returns the range of case indices in a block, with an exclusive end.
-    fn span(self, block: u64) -> (u64, u64) {
-        let small = self.large_from / self.size;
-        if block < small {
-            return (block * self.size, (block + 1) * self.size);
+    /// Chooses the sizes of the blocks for an engine. `is_short` marks a search of few cases.
+    fn new(runner: Runner<'_>, budget: &Budget, is_short: bool) -> Self {
+        if budget.narrow.engine.is_none() {
+            return Self { size: BLOCK, large_from: budget.effective_strategy().random_prefix() };
         }
-        let first = self.large_from + (block - small) * POOL_CASES;
-        (first, first + POOL_CASES)
+
+        // A batch is the cases that share a snapshot. Each thread needs its own copy of that, which
+        // a short search does not repay.
+        let size = match (runner.has_snapshots(), is_short) {
+            (true, true) => BATCH_CASES,
+            (true, false) => BATCH_CASES / 2,
+            (false, _) => 1,
+        };
+        Self { size, large_from: u64::MAX }
     }
 
+    /// Returns the indices of the cases in a block.
+    fn span(self, block: u64) -> Range<u64> {
+        let small = self.large_from / self.size;
+        if block < small {
+            return block * self.size..(block + 1) * self.size;
+        }
+        let first = self.large_from + (block - small) * POOL_CASES;
+        first..first + POOL_CASES
+    }
+
+    /// Rounds the index of a case up to the start of a block.
+    fn round_up(self, case: u64) -> u64 {
+        self.span(self.starting_at(case)).start
+    }
+
+    /// Returns the block that has this case.
     fn containing(self, case: u64) -> u64 {
         self.starting_at(case + 1) - 1
     }
@@ -197,6 +210,7 @@ impl Blocks {
     }
 }
 
+/// The state that a search's threads share.
 struct Workers<'a> {
     blocks: Blocks,
     runner: Runner<'a>,
@@ -208,6 +222,7 @@ struct Workers<'a> {
     start: u64,
     /// The exclusive end of the case indices.
     end: u64,
+    /// The next block that no thread has taken.
     next: AtomicU64,
     /// The index at which the campaign stopped. Later cases do not count.
     last: AtomicU64,
@@ -216,20 +231,37 @@ struct Workers<'a> {
 }
 
 impl Workers<'_> {
+    /// Runs all blocks, on at most one thread for each.
+    fn work_in_parallel(&self, block_count: u64) {
+        let jobs = self.budget.jobs.or_else(|| self.budget.narrow.engine.as_ref()?.jobs());
+        let jobs = jobs.or_else(|| std::thread::available_parallelism().ok());
+        let jobs = jobs.map_or(1, NonZero::get).min(block_count.max(1) as usize);
+        if jobs == 1 {
+            return self.work();
+        }
+
+        std::thread::scope(|scope| {
+            for _ in 0..jobs {
+                scope.spawn(|| self.work());
+            }
+        });
+    }
+
+    /// Takes and runs blocks until none is left, or the search ends.
     fn work(&self) {
         let mut search = Search::new(self.runner.scenario(), &self.budget.narrow);
         // Check before taking a block. A block that is taken but never added would prevent later
         // ones from being merged.
         while !self.is_over() {
             let block = self.next.fetch_add(1, Ordering::Relaxed);
-            let (first, end) = self.blocks.span(block);
+            let Range { start: first, end } = self.blocks.span(block);
             if first >= self.end || first > self.last.load(Ordering::Relaxed) {
                 return;
             }
             let Some(end) = self.reach(end.min(self.end)).filter(|end| first < *end) else {
                 return;
             };
-            let stats = self.block(&mut search, first.max(self.start), end);
+            let stats = self.run_block(&mut search, first.max(self.start), end);
             let mut merged = self.merged.lock().unwrap_or_else(PoisonError::into_inner);
             merged.add(block, stats);
         }
@@ -246,12 +278,12 @@ impl Workers<'_> {
         is_over(self.progress, self.deadline)
     }
 
-    /// Returns the same as [`Search::run`].
-    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Judged, Replay) {
+    /// Generates and runs the case with this index.
+    fn run_case(&self, search: &mut Search<'_>, index: u64) -> Tried {
         let Some(sweep) = &self.sweep else {
             let seed = self.budget.effective_strategy().seed(self.runner, self.campaign, index);
-            // A failure that ends the campaign runs cold when it is explained. Those that are
-            // ignored, or repeat a signature, are never shown.
+            // These failures need no run without a snapshot here. One that ends the search gets
+            // it when it is explained. One that is ignored, or repeats a signature, is never shown.
             let is_trusted = |anomaly: &Anomaly| {
                 self.runner.engine().is_some_and(|engine| engine.trusts_snapshots())
                     && (self.budget.stops_at(anomaly)
@@ -262,63 +294,26 @@ impl Workers<'_> {
             return search.run(self.budget.only.unwrap_or(seed), replays, &is_trusted);
         };
         let case = search.swept(sweep, index);
-        let judged = self.runner.judge_for_search(&case, true);
-        (case, judged, Replay::Unconfirmed)
+        let is_cold = true;
+        let judged = self.runner.judge_for_search(&case, is_cold);
+        Tried { case, judged, replay: Replay::Unconfirmed }
     }
 
-    fn block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
+    /// Runs the cases from `first` to just before `end`, unless the search ends among them.
+    fn run_block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
         let mut stats = Stats::starting_at(first);
-        let is_large = first >= self.blocks.large_from || self.runner.has_snapshots();
+        // Only a block that takes long is given up when another thread has ended the search.
+        let is_slow = first >= self.blocks.large_from || self.runner.has_snapshots();
+
         for index in first..end {
-            let is_random = self.budget.effective_strategy().is_random(index);
-            let Some((case, judged, replay)) = unless_abandoned(|| self.run_case(search, index))
-            else {
+            let Some(tried) = unless_abandoned(|| self.run_case(search, index)) else {
                 self.progress.stop.store(true, Ordering::Relaxed);
                 break;
             };
-            let Judged { mut outcome, evidence } = judged;
-            stats.end = index + 1;
-            self.progress.cases.fetch_add(1, Ordering::Relaxed);
-            self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
-            let known = is_known(self.budget, self.runner.scenario(), &case, &outcome);
-            let violated = outcome.verdict.is_violated() && !known;
-            if violated {
-                self.progress.violations.fetch_add(1, Ordering::Relaxed);
-            }
-            let is_new = stats.is_new(&outcome.verdict, known);
-            let checks_text =
-                index < ROUND_TRIP_CASES && !self.runner.properties().checks_serialization;
-            let mut text = match checks_text || is_new {
-                true => round_trip(self.runner.scenario(), &case),
-                false => Ok(String::new()),
-            };
-            let is_sampled = is_random && (is_new || index.is_multiple_of(RERUN_EVERY));
-            if let Replay::Differs(event) = replay {
-                text = Err(Broken::Nondeterminism { seed: case.seed, event });
-            } else if text.is_ok()
-                && matches!(replay, Replay::Unconfirmed)
-                && (is_new || runs_twice(self.runner, index))
-            {
-                // The case has finished, so it counts even if its second run is abandoned.
-                match unless_abandoned(|| self.check_determinism(&case, &outcome)) {
-                    Some(Ok(Some(again))) if is_sampled => outcome.samples = again.samples,
-                    Some(Ok(_)) | None => {}
-                    Some(Err(broken)) => text = Err(broken),
-                }
-            }
-            let stops = outcome.verdict.anomaly().is_some_and(|found| self.budget.stops_at(found));
-            let is_last = text.is_err() || violated && stops;
-            if let Some(engine) = self.runner.engine() {
-                let (seed, verdict) = (case.seed, &outcome.verdict);
-                engine
-                    .count(Counted { index, seed, verdict, is_ignored: known, is_last }, evidence);
-            }
-            stats.add(index, &case, outcome, known, text);
-            if is_new && !known && stats.broken.is_none() {
-                self.progress.add_finding(stats.latest(index));
-            }
-            let ended = is_large && index > self.last.load(Ordering::Relaxed);
-            if is_last || ended {
+
+            let is_last = self.count_case(index, tried, &mut stats);
+            let is_past_end = is_slow && index > self.last.load(Ordering::Relaxed);
+            if is_last || is_past_end {
                 self.last.fetch_min(index, Ordering::Relaxed);
                 stats.last = true;
                 break;
@@ -329,6 +324,83 @@ impl Workers<'_> {
             }
         }
         stats
+    }
+
+    /// Adds a finished case to `stats` and to the progress. Returns whether it ends the search.
+    fn count_case(&self, index: u64, tried: Tried, stats: &mut Stats) -> bool {
+        let Tried { case, judged: Judged { mut outcome, evidence }, replay } = tried;
+        stats.end = index + 1;
+        self.progress.cases.fetch_add(1, Ordering::Relaxed);
+        self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
+        let known = is_known(self.budget, self.runner.scenario(), &case, &outcome);
+        let violated = outcome.verdict.is_violated() && !known;
+        if violated {
+            self.progress.violations.fetch_add(1, Ordering::Relaxed);
+        }
+
+        let is_new = stats.is_new(&outcome.verdict, known);
+        let text = self.check_replayable(index, &case, &mut outcome, replay, is_new);
+        let stops = outcome.verdict.anomaly().is_some_and(|found| self.budget.stops_at(found));
+        let is_last = text.is_err() || violated && stops;
+
+        if let Some(engine) = self.runner.engine() {
+            let counted = Counted {
+                index,
+                seed: case.seed,
+                verdict: &outcome.verdict,
+                is_ignored: known,
+                is_last,
+            };
+            engine.count(counted, evidence);
+        }
+        stats.add(index, &case, outcome, known, text);
+        if is_new && !known && stats.broken.is_none() {
+            self.progress.add_finding(stats.latest(index));
+        }
+        is_last
+    }
+
+    /// Checks that a case can be saved, and runs the same way again. That is too slow for every
+    /// case, so it applies to a sample of them, and to the first with each signature (`is_new`).
+    ///
+    /// Returns the case as TOML, or an empty text if that was not checked. The measurements of a
+    /// second run may replace those in `outcome`.
+    fn check_replayable(
+        &self,
+        index: u64,
+        case: &AnyCase,
+        outcome: &mut Outcome,
+        replay: Replay,
+        is_new: bool,
+    ) -> Result<String, Broken> {
+        let checks_text =
+            index < ROUND_TRIP_CASES && !self.runner.properties().checks_serialization;
+        let text = if checks_text || is_new {
+            round_trip(self.runner.scenario(), case)
+        } else {
+            Ok(String::new())
+        };
+        let text = match replay {
+            Replay::Differs(event) => {
+                return Err(Broken::Nondeterminism { seed: case.seed, event });
+            }
+            Replay::Confirmed => return text,
+            Replay::Unconfirmed => text?,
+        };
+        if !is_new && !runs_twice(self.runner, index) {
+            return Ok(text);
+        }
+
+        // The case has finished, so it counts even if its second run is abandoned.
+        let again =
+            unless_abandoned(|| self.check_determinism(case, outcome)).unwrap_or(Ok(None))?;
+        // Metrics should describe ordinary runs, so only random cases contribute.
+        let is_sampled = self.budget.effective_strategy().is_random(index)
+            && (is_new || index.is_multiple_of(RERUN_EVERY));
+        if is_sampled && let Some(again) = again {
+            outcome.samples = again.samples;
+        }
+        Ok(text)
     }
 
     /// Runs a case again to check determinism. Returns the outcome of the second run, which also
@@ -358,7 +430,8 @@ impl Workers<'_> {
     }
 }
 
-/// Returns whether an outcome is a known failure, listed in [`Budget::except`].
+/// Returns whether an outcome is a failure to ignore: one that [`Budget::except`] lists, or one
+/// outside the scenario's focus in a focused search.
 pub(super) fn is_known(
     budget: &Budget,
     scenario: &dyn Erased,

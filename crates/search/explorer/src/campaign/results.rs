@@ -170,7 +170,8 @@ impl Report {
         }
     }
 
-    /// Returns the verdict on the scenario.
+    /// Returns the verdict on the scenario. One failing case makes it a violation, even in an
+    /// incomplete search. It holds only if the search was complete and decided every case.
     pub fn verdict(&self) -> Verdict {
         if let Some(finding) = self.findings.first() {
             return Verdict::Violated(finding.anomaly.clone());
@@ -203,11 +204,10 @@ impl Report {
     /// cases count. Returns `None` if a case failed or had an unknown verdict, or if fewer than 30
     /// random cases ran.
     pub fn bound(&self) -> Option<u64> {
-        let green = self.verdict().holds() && self.known.is_empty();
         // The rule of three: at a failure rate of 3 in `n`, all `n` cases pass only 5 % of the
         // time.
         let drawn = self.strategy.drawn_at_random(self.cases);
-        (green && drawn >= 30).then_some(drawn / 3)
+        (self.is_clean() && drawn >= 30).then_some(drawn / 3)
     }
 
     /// Returns the marks that fewer than 1 case in 1,000 reached. The code behind them is barely
@@ -233,8 +233,13 @@ impl Report {
     /// Summarizes a systematic search in one sentence. Returns `None` if a case failed or had an
     /// unknown verdict.
     pub fn shown_by_sweep(&self) -> Option<String> {
-        let green = self.verdict().holds() && self.known.is_empty();
-        self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))
+        let swept = self.swept?;
+        self.is_clean().then(|| swept.shown(self.cases))
+    }
+
+    /// Returns whether the scenario holds, without even an ignored failure.
+    fn is_clean(&self) -> bool {
+        self.verdict().holds() && self.known.is_empty()
     }
 
     /// Returns the cases per second of wall-clock time, or 0 if the time is unknown.

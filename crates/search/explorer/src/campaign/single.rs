@@ -1,4 +1,4 @@
-//! Runs the one case that a seed token names, as a campaign of its own.
+//! Runs the one case that a seed token names, as a search of its own.
 
 use super::budget::Budget;
 use super::execute::{is_known, round_trip};
@@ -15,7 +15,7 @@ use crate::run::traced::Traced;
 use crate::search::{Search, Strategy, Sweep, case_of};
 use std::time::Duration;
 
-/// A campaign of one case.
+/// A search of one case.
 pub(crate) struct Single {
     pub(crate) case: AnyCase,
     pub(crate) run: Traced,
@@ -25,7 +25,7 @@ pub(crate) struct Single {
 /// Runs and records the case of a token, once. Generating that case may take additional runs.
 ///
 /// # Errors
-/// If no campaign with the budget's options has such a case.
+/// If no search with the budget's options has such a case.
 pub(crate) fn run_seed(
     scenario: &dyn Erased,
     token: SeedToken,
@@ -55,8 +55,10 @@ fn generate(token: SeedToken, runner: Runner<'_>, narrow: &CaseOptions) -> Resul
              or calls"
         ));
     }
+
     let sweep = Sweep::new(runner, narrow, campaign);
-    match sweep.reach(runner, narrow, index.saturating_add(1), &|| false) {
+    let never_stops = || false;
+    match sweep.reach(runner, narrow, index.saturating_add(1), &never_stops) {
         Some(cases) if index >= cases => {
             Err(format!("seed {token}: this sweep has only {cases} cases"))
         }
@@ -64,7 +66,7 @@ fn generate(token: SeedToken, runner: Runner<'_>, narrow: &CaseOptions) -> Resul
     }
 }
 
-/// Returns the report of a campaign that ran only this case.
+/// Returns the report of a search that ran only this case.
 fn report(
     token: SeedToken,
     scenario: &dyn Erased,
@@ -77,13 +79,24 @@ fn report(
         SeedToken::Swept { index, campaign } => (Strategy::Sweep, index, campaign),
     };
     let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
-    let (mut stats, known) = (Stats::default(), is_known(&budget, scenario, case, &outcome));
+    let known = is_known(&budget, scenario, case, &outcome);
+
+    // A recorded run returns no evidence, so an engine that counts it needs another run.
     let runner = budget.narrow.runner(scenario);
     if let Some(engine) = runner.engine().filter(|engine| engine.properties().counts_evidence) {
-        let (seed, verdict) = (case.seed, &outcome.verdict);
-        let counted = Counted { index, seed, verdict, is_ignored: known, is_last: true };
-        engine.count(counted, runner.judge_for_search(case, true).evidence);
+        let is_cold = true;
+        let counted = Counted {
+            index,
+            seed: case.seed,
+            verdict: &outcome.verdict,
+            is_ignored: known,
+            is_last: true,
+        };
+        engine.count(counted, runner.judge_for_search(case, is_cold).evidence);
     }
+
+    let mut stats = Stats::default();
     stats.add(index, case, outcome, known, round_trip(scenario, case));
-    Report { strategy, ..stats.report(scenario, &budget, Duration::ZERO, false) }
+    let interrupted = false;
+    Report { strategy, ..stats.report(scenario, &budget, Duration::ZERO, interrupted) }
 }

@@ -1,11 +1,16 @@
-//! What a repro records about its run besides the case, so that a replay can tell what has changed.
+//! What a saved case records about its run besides the case, so that a replay can tell what has
+//! changed.
+//!
+//! An *input* is a file, an image, a variable or the processor, and only a file's name starts with
+//! `/`. A *witness* is the event that came just before a fault.
 
 use super::text;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// The directories at which programs see cargo's build and their project.
+/// The directory at which programs see cargo's build.
 const BUILD: &str = "/tribunal/.target/";
+/// The directory at which they see their project.
 const PROJECT: &str = "/tribunal/.package/";
 
 /// The start of the name that a container image has among the inputs.
@@ -15,20 +20,20 @@ const IMAGE: &str = "the image ";
 pub(crate) const VARIABLE: &str = "the variable ";
 /// The input that names the processor of a service's case, as Rust does.
 pub const PROCESSOR: &str = "the processor";
-/// The start of a story's line about an input that has changed.
+/// The start of a trace's line about an input that has changed.
 pub(crate) const CHANGED_INPUT: &str = "  input    ";
 
-/// Returns the name that a container image has among a repro's inputs.
+/// Returns the name that a container image has among a saved case's inputs.
 pub fn image_input(name: &str) -> String {
     format!("{IMAGE}{name}")
 }
 
-/// Returns what a repro has recorded about a container image.
+/// Returns what a saved case has recorded about a container image.
 pub fn recorded_image(repro: &str, name: &str) -> Option<String> {
     Context::of(repro).inputs.remove(&image_input(name))
 }
 
-/// The tables that follow a repro's case.
+/// The tables that follow the case in its file.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Context {
@@ -37,6 +42,13 @@ pub(crate) struct Context {
     /// The fingerprint of each file by its path, and of anything else by its description. A note
     /// on where to get it may follow, after a space.
     pub(crate) inputs: BTreeMap<String, String>,
+}
+
+/// An input that differs from the saved one.
+struct Change<'a> {
+    input: &'a str,
+    /// The rest of a sentence that starts with the input's name.
+    how: &'static str,
 }
 
 /// Returns whether an input belongs to the project, and not to the installation that it runs on.
@@ -52,7 +64,7 @@ fn is_own(input: &str) -> bool {
 }
 
 impl Context {
-    /// Reads the tables of a repro.
+    /// Reads the tables of a saved case. They are optional, so a file without valid ones has none.
     pub(crate) fn of(repro: &str) -> Self {
         text::read(repro).unwrap_or_default()
     }
@@ -88,33 +100,48 @@ impl Context {
 
     /// Returns whether the project differs from the saved one, or may do so.
     pub(crate) fn has_own_changes(&self, saved: &Self) -> bool {
-        self.changes(saved).any(|(input, _)| is_own(input))
+        self.changes(saved).iter().any(|change| is_own(change.input))
     }
 
-    fn changes<'a>(&'a self, saved: &'a Self) -> impl Iterator<Item = (&'a String, &'static str)> {
-        let current = self.inputs.iter().filter_map(|(path, hash)| match saved.inputs.get(path) {
-            Some(old) if old.split(' ').next() == hash.split(' ').next() => None,
-            Some(_) => Some((path, "has changed since the case was saved")),
-            None if path.starts_with(VARIABLE) => {
-                Some((path, "was not set when the case was saved"))
-            }
-            None => Some((path, "was not read when the case was saved")),
-        });
+    /// Returns the inputs that are gone, and then those that are new or changed.
+    fn changes<'a>(&'a self, saved: &'a Self) -> Vec<Change<'a>> {
+        let mut changes = Vec::new();
+
         // A run that halted reports no files at all, which does not mean that they are missing.
         let has_files = self.inputs.keys().any(|input| input.starts_with('/'));
-        let unread =
-            saved.inputs.keys().filter(move |name| has_files && !self.inputs.contains_key(*name));
-        let missing = unread.map(|input| match input.starts_with(VARIABLE) {
-            true => (input, "was set when the case was saved, and is not now"),
-            false => (input, "is missing, or no longer read"),
-        });
-        missing.chain(current).filter(|(input, _)| *input != PROCESSOR)
+        for input in saved.inputs.keys() {
+            if has_files && !self.inputs.contains_key(input) {
+                let how = if input.starts_with(VARIABLE) {
+                    "was set when the case was saved, and is not now"
+                } else {
+                    "is missing, or no longer read"
+                };
+                changes.push(Change { input, how });
+            }
+        }
+
+        for (input, hash) in &self.inputs {
+            let how = match saved.inputs.get(input) {
+                // The note after a fingerprint does not count.
+                Some(old) if old.split(' ').next() == hash.split(' ').next() => continue,
+                Some(_) => "has changed since the case was saved",
+                None if input.starts_with(VARIABLE) => "was not set when the case was saved",
+                None => "was not read when the case was saved",
+            };
+            changes.push(Change { input, how });
+        }
+
+        // `other_processor` reports this one.
+        changes.retain(|change| change.input != PROCESSOR);
+        changes
     }
 
-    /// Returns story lines that name the project's changed files, and count the others.
+    /// Returns trace lines that name the project's changed files, and count the others.
     pub(crate) fn describe_changes(&self, saved: &Self) -> Vec<String> {
         const MAX_LINES: usize = 8;
-        // Earlier releases recorded fewer kinds of inputs.
+
+        // Earlier releases recorded fewer kinds of inputs. An input of a kind that the file lacks
+        // is therefore no change.
         let is_known = |input: &str| match input.starts_with('/') {
             true => !saved.inputs.is_empty(),
             false if input.starts_with(VARIABLE) => {
@@ -122,11 +149,12 @@ impl Context {
             }
             false => saved.inputs.contains_key(input),
         };
-        let changes = self.changes(saved).filter(|(input, _)| is_known(input));
-        let (own, others): (Vec<_>, Vec<_>) = changes.partition(|(input, _)| is_own(input));
-        let line = |(path, how): &(&String, &str)| {
-            format!("{CHANGED_INPUT}{} {how}", path.strip_prefix(PROJECT).unwrap_or(path))
+        let changes = self.changes(saved).into_iter().filter(|change| is_known(change.input));
+        let (own, others): (Vec<_>, Vec<_>) = changes.partition(|change| is_own(change.input));
+        let line = |Change { input, how }: &Change<'_>| {
+            format!("{CHANGED_INPUT}{} {how}", input.strip_prefix(PROJECT).unwrap_or(input))
         };
+
         let mut lines: Vec<_> = own.iter().take(MAX_LINES).map(line).collect();
         if let Some(processor) = self.other_processor(saved) {
             lines.insert(
@@ -137,7 +165,7 @@ impl Context {
         if let hidden @ 1.. = own.len().saturating_sub(MAX_LINES) {
             lines.push(format!("  input    and {hidden} more"));
         }
-        if own.iter().any(|(input, _)| input.starts_with(IMAGE)) {
+        if own.iter().any(|change| change.input.starts_with(IMAGE)) {
             lines.push(
                 "  note     `replay --pinned` uses the images that the case has recorded".into(),
             );

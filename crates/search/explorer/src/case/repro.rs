@@ -1,4 +1,8 @@
-//! Repros: TOML files that each hold a case and its expected verdict.
+//! Saved cases, which the code calls *repros*: TOML files that each hold a case and its expected
+//! verdict. This module defines their format, names their files, and reads and writes them.
+//!
+//! A file's *origin* is the command-line flags that find its failure again. The *tables* after its
+//! case describe the saved run, so that a replay can tell what has changed.
 
 pub use super::context::{PROCESSOR, image_input, recorded_image};
 
@@ -152,9 +156,10 @@ pub fn hex(digest: u64) -> String {
 }
 
 impl<C> Repro<C> {
-    /// Returns whether an anomaly is the failure that this repro was saved for.
+    /// Returns whether an anomaly is the failure that this case was saved for. The signature may
+    /// also be in the form that an earlier release wrote.
     pub fn matches(&self, anomaly: &Anomaly) -> bool {
-        // Earlier releases gave some of a service's failures no place.
+        // Earlier releases gave some of a service's failures no location in their signature.
         let is_service = self.engine.as_deref() == Some("service");
         signature::matches(anomaly, &self.signature)
             || is_service && self.signature == format!("{} / {}", anomaly.checker, anomaly.class)
@@ -176,7 +181,7 @@ impl<C> Repro<C> {
 }
 
 /// Returns the suffix of [`Repro::tribunal`] that identifies the revision of an engine's
-/// simulation, such as `+kernel.2`. It is empty for engines without revisions.
+/// simulation, such as `+kernel.3`. It is empty for engines without revisions.
 fn revision(engine: Option<&str>) -> &'static str {
     if engine == Some("service") { "+kernel.3" } else { "" }
 }
@@ -230,6 +235,7 @@ pub fn with_origin(text: &str, flags: &[String]) -> String {
     text.replacen("\nsignature = ", &format!("\n{}signature = ", origin_lines(flags)), 1)
 }
 
+/// Formats the `origin` key, with its comment.
 pub(crate) fn origin_lines(flags: &[String]) -> String {
     const COMMENT: &str =
         "# These flags find the failure again, at the same commit. `case.seed` alone does not.";
@@ -251,12 +257,14 @@ pub fn tables(text: &str) -> String {
 pub fn mark_fixed(text: &str, digest: u64, tables: &str) -> Result<String, String> {
     let mut file: toml::Table = text.parse().map_err(|error| format!("{error}"))?;
     file.retain(|key, _| !["origin", "witnesses", "inputs"].contains(&key));
+
     let revision = revision(file.get("engine").and_then(toml::Value::as_str));
     let version = [env!("CARGO_PKG_VERSION"), revision].concat();
     for (key, value) in [("status", "fixed".into()), ("digest", hex(digest)), ("tribunal", version)]
     {
         file.insert(key.to_owned(), value.into());
     }
+
     let marked = format!("{HEADER}{file}{tables}");
     Ok(origin(text).map_or(marked.clone(), |flags| with_origin(&marked, &flags)))
 }
@@ -269,7 +277,7 @@ pub fn id(text: &str) -> String {
     format!("{:08x}", digest.value() >> 32)
 }
 
-/// Returns the directory below `root` for the repros of a scenario, or of one of its planted bugs.
+/// Returns the directory below `root` for the repros of a scenario, or of one of its mutants.
 /// Special characters in the names are replaced, so the path cannot leave `root`.
 pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
     let plain = |name: &str| -> String {
@@ -293,6 +301,7 @@ pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
 /// # Errors
 /// If the directory or the file cannot be written.
 pub fn save(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
+    // A file that cannot be read or parsed holds no case, so it may be replaced.
     let case = |text: &str| text.parse::<toml::Table>().ok()?.remove("case");
     let mut name = id(text);
     loop {
@@ -309,7 +318,8 @@ pub fn save(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
 #[doc(hidden)]
 pub fn beside(path: &Path) -> PathBuf {
     static CALLS: AtomicU64 = AtomicU64::new(0);
-    let (process, call) = (std::process::id(), CALLS.fetch_add(1, Ordering::Relaxed));
+    let process = std::process::id();
+    let call = CALLS.fetch_add(1, Ordering::Relaxed);
     let mut beside = path.to_owned();
     beside.as_mut_os_string().push(format!(".{process}-{call}.part"));
     beside
@@ -360,6 +370,7 @@ pub(crate) fn keep_unless(
     }
     let identity = |text: &str| -> Option<Identity> { text::read(text).ok() };
     let Some(new) = identity(text) else { return save(folder, text) };
+
     let is_same = |old: Identity| {
         old.status == new.status
             && old.engine == new.engine
@@ -418,8 +429,8 @@ pub fn read(path: &Path) -> Result<String, ReproError> {
 pub fn header(path: &Path, text: &str) -> Result<Header, ReproError> {
     let invalid = |reason: String| ReproError::Text { path: path.to_owned(), reason };
     let header: Header = text::read(text).map_err(|error| {
-        let other = error.message == "missing field `version`";
-        let what = if other { "not a saved case: " } else { "" };
+        let is_other_file = error.message == "missing field `version`";
+        let what = if is_other_file { "not a saved case: " } else { "" };
         invalid(format!("{what}{}", error.with_line(text)))
     })?;
     if header.version != REPRO_VERSION {
@@ -440,6 +451,7 @@ pub fn parse<S: Scenario>(
     parse_any(scenario, path, text)?.map(|case| Ok(typed::<S>(&case)))
 }
 
+/// Implements [`parse`] for a type-erased scenario.
 pub(crate) fn parse_any(
     scenario: &dyn Erased,
     path: &Path,
@@ -457,16 +469,18 @@ pub(crate) fn parse_migrated(
 ) -> Result<(Repro<AnyCase>, Vec<String>), ReproError> {
     header(path, text)?;
     let invalid = |reason: String| ReproError::Text { path: path.to_owned(), reason };
-    let mut new = Vec::new();
+    let mut filled_in = Vec::new();
     let repro = text::read_with(text, |value| {
-        let case = |case| text::parse_saved(scenario, case, &mut new).map_err(|e| e.within("case"));
+        let case =
+            |case| text::parse_saved(scenario, case, &mut filled_in).map_err(|e| e.within("case"));
         value::read::<Repro<toml::Value>>(value)?.map(case)
     });
     let repro = repro.map_err(|error| invalid(error.with_line(text)))?;
     validate(scenario, &repro.case).map_err(|reason| invalid(format!("case: {reason}")))?;
-    Ok((repro, new))
+    Ok((repro, filled_in))
 }
 
+/// Checks that the engine can run a case, and that the scenario accepts it.
 fn validate(scenario: &dyn Erased, case: &AnyCase) -> Result<(), String> {
     case.check()?;
     if let Some(Mutant::Own(id)) = &case.mutant

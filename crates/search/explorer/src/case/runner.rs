@@ -1,4 +1,7 @@
 //! Runs type-erased cases on any engine.
+//!
+//! Only the default engine, `heap`, runs a case directly. Every other [`Engine`] gets it as text. A
+//! run is *cold* if it starts from the beginning, and not from a snapshot.
 
 use super::context::Context;
 use super::erased::{AnyCase, Erased};
@@ -16,13 +19,13 @@ use std::time::Duration;
 use world::parts::{Decisions, queue_log};
 use world::{Faults, Mutant, Outline};
 
-/// A campaign runs one in this many cases twice, to detect nondeterminism.
+/// A search runs one in this many cases twice, to detect nondeterminism.
 pub const RERUN_EVERY: u64 = 20;
 /// If runs are costly, only this many of the first cases run twice.
 const FIRST_COSTLY_RERUNS: u64 = 4;
 
-/// Returns whether a campaign runs the case with this index twice. A few more than one in
-/// [`RERUN_EVERY`] do, because a short campaign would otherwise check only one or two.
+/// Returns whether a search runs the case with this index twice. A few more than one in
+/// [`RERUN_EVERY`] do, because a short search would otherwise check only one or two.
 ///
 /// With snapshots, a second run starts all machines again. So only cases 20, 80, 320 and so on do.
 /// Nondeterminism usually affects most cases of a system, and each failure is repeated anyway.
@@ -39,16 +42,20 @@ pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
 #[derive(Clone, Copy)]
 pub(crate) struct Runner<'a> {
     scenario: &'a dyn Erased,
+    /// `None` for the heap engine.
     engine: Option<&'a Arc<dyn Engine>>,
     ignored_checker: Option<&'a str>,
+    /// The limit of a run's steps, in place of the engine's own.
     steps: Option<u64>,
+    /// Where a run branches off from its case.
     turn: Option<&'a Turn>,
+    /// Receives the nodes' states and logs.
     look: Option<&'a Mutex<Vec<Seen>>>,
     purpose: Purpose,
 }
 
 impl CaseOptions {
-    /// Returns the runner for a campaign with these restrictions.
+    /// Returns the runner for a search with these restrictions.
     pub(crate) fn runner<'a>(&'a self, scenario: &'a dyn Erased) -> Runner<'a> {
         Runner::new(scenario, self.engine.as_ref()).ignoring(self.deaf_to.as_deref())
     }
@@ -57,8 +64,15 @@ impl CaseOptions {
 impl<'a> Runner<'a> {
     /// Creates a runner for `engine`, or for the heap engine if that is `None`.
     pub(crate) fn new(scenario: &'a dyn Erased, engine: Option<&'a Arc<dyn Engine>>) -> Self {
-        let (ignored_checker, steps, turn, look) = (None, None, None, None);
-        Self { scenario, engine, ignored_checker, steps, turn, look, purpose: Purpose::Story }
+        Self {
+            scenario,
+            engine,
+            ignored_checker: None,
+            steps: None,
+            turn: None,
+            look: None,
+            purpose: Purpose::Story,
+        }
     }
 
     /// Includes the log lines that `RUST_LOG` selects in recorded runs.
@@ -111,23 +125,34 @@ impl<'a> Runner<'a> {
 
     /// Runs a case and checks it.
     pub(crate) fn judge(&self, case: &AnyCase) -> Outcome {
-        match self.engine {
-            None => self.scenario.run(case, self.watch(false)).0,
-            Some(engine) => match self.text_for(&**engine, case) {
-                Ok(text) if self.purpose == Purpose::Shrinking => {
-                    engine.judge_for_shrinking(&self.scenario, &text)
-                }
-                Ok(text) => engine.judge_scenario(&self.scenario, &text, false).0,
-                Err(why) => Outcome::unknown(why),
-            },
+        let Some(engine) = self.engine else {
+            let (outcome, _) = self.scenario.run(case, self.watch());
+            return outcome;
+        };
+        let text = match self.text_for(&**engine, case) {
+            Ok(text) => text,
+            Err(why) => return Outcome::unknown(why),
+        };
+
+        if self.purpose == Purpose::Shrinking {
+            return engine.judge_for_shrinking(&self.scenario, &text);
         }
+        let recording = false;
+        let (outcome, _) = engine.judge_scenario(&self.scenario, &text, recording);
+        outcome
     }
 
     /// Returns whether a case with this outcome fails within the scenario's
     /// [`Focus`](crate::Focus). This may take two more runs, so only the heap engine has a focus.
     pub(crate) fn is_in_focus(&self, case: &AnyCase, outcome: &Outcome) -> bool {
-        let focus = self.scenario.focus().filter(|_| self.engine.is_none());
-        let Some((focus, anomaly)) = focus.zip(outcome.verdict.anomaly()) else { return false };
+        if self.engine.is_some() {
+            return false;
+        }
+        let (Some(focus), Some(anomaly)) = (self.scenario.focus(), outcome.verdict.anomaly())
+        else {
+            return false;
+        };
+
         let hits_only = |role| {
             let mut faults = case.faults.clone();
             let mut nodes = faults.iter_mut().flat_map(|fault| fault.kind.nodes_mut());
@@ -137,21 +162,26 @@ impl<'a> Runner<'a> {
             let calm = AnyCase { network: case.network.calm(), faults: Vec::new(), ..case.clone() };
             Self::new(self.scenario, None).judge(&calm).verdict.holds()
         };
+
+        // The last two requirements each take a run, so they come last.
         anomaly.signature() == focus.signature
             && self.scenario.suits_focus(case)
             && focus.faults.is_none_or(|kinds| case.drawn().without(kinds).is_empty())
             && focus.role.is_none_or(hits_only)
             && focus.faults.is_none_or(|kinds| kinds.is_empty() || passes_without_faults())
-            && focus.condition.is_none_or(|holds| holds(&self.record(case).1.events))
+            && focus.condition.is_none_or(|holds| holds(&self.trace(case).record.events))
     }
 
-    /// Like [`Runner::judge`], for a case that a campaign counts. Unless `is_cold`, it may start
+    /// Like [`Runner::judge`], for a case that a search counts. Unless `is_cold`, it may start
     /// from a snapshot.
     pub(crate) fn judge_for_search(&self, case: &AnyCase, is_cold: bool) -> Judged {
-        match self.engine.and_then(|engine| Some((engine, self.text_for(&**engine, case).ok()?))) {
-            Some((engine, text)) => engine.judge_for_search(&self.scenario, &text, is_cold),
-            None => self.judge(case).into(),
+        if let Some(engine) = self.engine
+            && let Ok(text) = self.text_for(&**engine, case)
+        {
+            return engine.judge_for_search(&self.scenario, &text, is_cold);
         }
+        // This also reports a case that the engine cannot take.
+        self.judge(case).into()
     }
 
     /// Like [`Runner::judge`], but also records every event.
@@ -163,12 +193,13 @@ impl<'a> Runner<'a> {
     /// Like [`Runner::record`], with all that the engine knows.
     pub(crate) fn trace(&self, case: &AnyCase) -> Traced {
         let Some(engine) = self.engine else {
-            let run = || self.scenario.run(case, self.watch(true));
-            let has_logs = self.purpose == Purpose::StoryWithLogs;
-            return match has_logs.then(|| Capture::from_env(queue_log)).flatten() {
-                Some(capture) => capture.during(run).into(),
-                None => run().into(),
-            };
+            let run = || self.scenario.run(case, Watch { record: true, ..self.watch() });
+            if self.purpose == Purpose::StoryWithLogs
+                && let Some(capture) = Capture::from_env(queue_log)
+            {
+                return capture.during(run).into();
+            }
+            return run().into();
         };
         match self.text_for(&**engine, case) {
             Ok(text) => engine.trace(&self.scenario, &text, self.purpose),
@@ -182,18 +213,21 @@ impl<'a> Runner<'a> {
     /// # Errors
     /// If a message, record or reply does not survive serialization. The message names its type.
     pub(crate) fn monitor(&self, case: &AnyCase) -> Result<Outcome, String> {
+        if self.engine.is_some() {
+            return Ok(self.judge(case));
+        }
+
         let loss = Arc::default();
-        let watch = Watch { monitor: true, loss: Some(&loss), ..self.watch(false) };
-        let again =
-            self.engine.map_or_else(|| self.scenario.run(case, watch).0, |_| self.judge(case));
-        loss.get().cloned().map_or(Ok(again), Err)
+        let watch = Watch { monitor: true, loss: Some(&loss), ..self.watch() };
+        let (outcome, _) = self.scenario.run(case, watch);
+        loss.get().cloned().map_or(Ok(outcome), Err)
     }
 
     /// Like [`Runner::judge`], but also returns the run's outline: its effects and messages, in
     /// order. Heap engine only.
     pub(crate) fn sketch(&self, case: &AnyCase) -> (Outcome, Outline) {
         let sketch = Mutex::default();
-        let watch = Watch { sketch: Some(&sketch), ..self.watch(false) };
+        let watch = Watch { sketch: Some(&sketch), ..self.watch() };
         let (outcome, _) = self.scenario.run(case, watch);
         (outcome, sketch.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
@@ -209,14 +243,14 @@ impl<'a> Runner<'a> {
     ) -> (Outcome, Option<Duration>) {
         let decisions = Decisions::default();
         let live = Mutex::new(Live { scheduler, longest_hold, decisions, settled_at: None });
-        let watch = Watch { live: Some(&live), ..self.watch(false) };
+        let watch = Watch { live: Some(&live), ..self.watch() };
         let (outcome, _) = self.scenario.run(case, watch);
         let live = live.into_inner().unwrap_or_else(PoisonError::into_inner);
         live.decisions.apply(case);
         (outcome, live.settled_at.map(Duration::from_nanos))
     }
 
-    /// Returns what a repro records about a run of its case.
+    /// Returns what a saved case records about its run.
     pub(crate) fn context(&self, case: &AnyCase, run: &Traced) -> Context {
         let inputs = |engine: &Arc<dyn Engine>| {
             Some(engine.inputs(&text::for_engine(self.scenario, case).ok()?))
@@ -269,14 +303,15 @@ impl<'a> Runner<'a> {
         self.engine.is_none_or(|engine| engine.is_deterministic())
     }
 
-    fn watch(&self, record: bool) -> Watch<'a> {
+    /// Returns the heap engine's options for a run that is not recorded.
+    fn watch(&self) -> Watch<'a> {
         let Self { steps, ignored_checker, turn, look, .. } = *self;
-        Watch { record, steps, ignored_checker, turn, look, ..Watch::default() }
+        Watch { steps, ignored_checker, turn, look, ..Watch::default() }
     }
 
     /// Returns a case as an engine takes it, or else why the engine cannot run it.
     fn text_for(&self, engine: &dyn Engine, case: &AnyCase) -> Result<String, String> {
-        // Other engines lack the planted bugs, and would silently run the correct protocol.
+        // Other engines lack the mutants, and would silently run the correct protocol.
         if let Some(Mutant::Own(id)) = &case.mutant {
             return Err(format!("{} has no mutant {id:?}: use the heap engine", engine.name()));
         }

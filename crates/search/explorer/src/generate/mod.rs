@@ -4,6 +4,9 @@
 //! Only operations and configurations come from proptest strategies; times and faults are chosen
 //! here. Half of all partitions also divide the clients, because an isolated leader can serve a
 //! stale read only if a client can still reach it.
+//!
+//! The order of the choices decides which case a seed gives. If runs are costly, each case also
+//! gets one *certain* fault, during a call, so that no run is wasted on a case without faults.
 
 mod choices;
 mod faults;
@@ -48,6 +51,7 @@ pub(crate) fn from_seed(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions)
     generate(scenario, seed, narrow, &mut SeededChoices::new(seed.0))
 }
 
+/// Implements [`case_of_bytes`] for a type-erased scenario.
 pub(crate) fn from_bytes(scenario: &dyn Erased, bytes: &[u8], narrow: &CaseOptions) -> AnyCase {
     let mut choices = ByteChoices::new(bytes);
     let seed = Seed(choices.below(1 << 16));
@@ -60,36 +64,44 @@ fn expect_value<T>(generated: Result<T, Reason>) -> T {
     generated.unwrap_or_else(|reason| panic!("the scenario's strategy produced no value: {reason}"))
 }
 
+/// Generates a case: its cluster, the kinds of its faults, its calls, and then the faults.
 fn generate(
     scenario: &dyn Erased,
     seed: Seed,
     narrow: &CaseOptions,
     c: &mut impl Choices,
 ) -> AnyCase {
-    let mut shape = narrow.runner(scenario).shape();
-    let timed = narrow.engine.as_ref().is_some_and(|engine| !engine.sees_effects());
+    let runner = narrow.runner(scenario);
+    let mut shape = runner.shape();
     shape.calls = shape.calls.min(narrow.max_calls.unwrap_or(u16::MAX));
-    let is_batched = narrow.runner(scenario).has_snapshots();
+    let timed = narrow.engine.as_ref().is_some_and(|engine| !engine.sees_effects());
+
+    // The cases of one batch start from the same snapshot, so they need the same cluster.
+    let is_batched = runner.has_snapshots();
     let nodes = expect_value(match is_batched {
         true => scenario.cluster(&shape, SeededChoices::new(seeds::batch_of(seed)).runner()),
         false => scenario.cluster(&shape, c.runner()),
     });
-    let kinds = narrow.faults.unwrap_or(Faults::ALL).only(narrow.runner(scenario).kinds());
-    let allowed = shape.kinds().only(kinds);
+
+    let supported = narrow.faults.unwrap_or(Faults::ALL).only(runner.kinds());
+    let allowed = shape.kinds().only(supported);
     let mut kinds = swarm(allowed, c);
-    // A costly case must not be wasted on a run without faults.
-    let is_costly = narrow.runner(scenario).properties().has_costly_runs;
-    let certain = is_costly.then(|| certain_kind(allowed, c)).flatten();
-    certain.into_iter().for_each(|kind| kinds.add(kind));
+    let certain = if runner.properties().has_costly_runs { certain_kind(allowed, c) } else { None };
+    if let Some(kind) = certain {
+        kinds.add(kind);
+    }
     if may_reboot(&shape, seed, narrow) && allowed.has(FaultKind::Reboot) && c.below(2) == 0 {
         kinds.add(FaultKind::Reboot);
     }
+
     let heal_at = shape.trouble / 4 + c.moment(shape.trouble * 3 / 4);
     // Calls and faults share a period of length `busy`: a short one makes a burst, and a long one
     // spreads them out. If the engine injects faults only at given times, bursts are longer, to
     // leave time for a process to restart.
     let busy = heal_at / c.pick(if timed { &[1, 1, 2, 4] } else { &[1, 1, 10, 100] });
-    let calls = calls(scenario, &shape, &nodes, (busy, heal_at), c);
+    let calls = calls(scenario, &shape, &nodes, busy, heal_at, c);
+    // A limit on the number of faults rules out random message faults.
+    let message_faults = if narrow.max_faults.is_some() { Faults::NONE } else { kinds };
     let mut case = Case {
         version: CASE_VERSION,
         scenario: scenario.name(),
@@ -103,11 +115,12 @@ fn generate(
             give_up: shape.give_up,
             deduplicated: shape.deduplicated,
         },
-        network: network(&shape, kinds, narrow.max_faults.is_some(), c),
+        network: network(&shape, message_faults, c),
         nodes,
         calls,
         faults: Vec::new(),
     };
+
     let losable = scenario.losable(&case.nodes);
     let plan = Vec::new();
     let mut faults = PlanBuilder { shape: &shape, kinds, busy, timed, losable, lost: 0, plan };
@@ -116,28 +129,45 @@ fn generate(
         Some(most) => faults.add_few(&case, most, c),
     }
     case.faults = std::mem::take(&mut faults.plan);
-    let mut certain = certain.filter(|_| narrow.max_faults.is_none());
-    let mut add_certain = |case: &mut AnyCase, kind: Option<FaultKind>| {
-        let Some(kind) = kind else { return };
-        // The call may go to a machine that does not allow this kind.
-        for _ in 0..RETARGET_TRIES {
-            let others = case.faults.clone();
-            faults.add_during_call(case, kind, c);
-            if scenario.admits_faults(case) {
-                break;
-            }
-            case.faults = others;
-        }
-    };
-    // A wrong clock decides whether the case can start from a snapshot.
-    add_certain(&mut case, certain.take_if(|kind| is_batched && faults::CLOCKS.has(*kind)));
+
+    // A wrong clock decides whether a case can start from a snapshot, so it is added before the
+    // scenario varies the case. Any other certain fault is needed only if that has added none.
+    let certain = if narrow.max_faults.is_none() { certain } else { None };
+    let is_early = is_batched && certain.is_some_and(|kind| faults::CLOCKS.has(kind));
+    if is_early && let Some(kind) = certain {
+        add_certain_fault(scenario, &mut case, kind, &mut faults, c);
+    }
     if timed {
         scenario.vary_case(&mut case);
     }
-    certain.take_if(|_| !scenario.own_faults(&case.nodes).is_empty());
-    add_certain(&mut case, certain);
+    if !is_early
+        && let Some(kind) = certain
+        && scenario.own_faults(&case.nodes).is_empty()
+    {
+        add_certain_fault(scenario, &mut case, kind, &mut faults, c);
+    }
+
     trim_until_valid(scenario, &mut case);
     case
+}
+
+/// Adds a fault of this kind during a call. It tries several calls, because one may go to a machine
+/// that does not allow the kind.
+fn add_certain_fault(
+    scenario: &dyn Erased,
+    case: &mut AnyCase,
+    kind: FaultKind,
+    builder: &mut PlanBuilder<'_>,
+    c: &mut impl Choices,
+) {
+    for _ in 0..RETARGET_TRIES {
+        let others = case.faults.clone();
+        builder.add_during_call(case, kind, c);
+        if scenario.admits_faults(case) {
+            return;
+        }
+        case.faults = others;
+    }
 }
 
 /// Returns whether the case of this seed may have reboots, if its scenario allows them.
@@ -160,11 +190,15 @@ pub(crate) fn alternative_faults(
     let shape = scenario.shape();
     let kinds = swarm(shape.kinds(), c);
     let busy = case.heal_at / c.pick(&[1, 1, 10, 100]);
-    let links = Network { profile: case.network.profile, ..network(&shape, kinds, false, c) };
-    let (lost, losable) = (case.lost().count() as u16, scenario.losable(&case.nodes));
+    let links = Network { profile: case.network.profile, ..network(&shape, kinds, c) };
+
+    let lost = case.lost().count() as u16;
+    let losable = scenario.losable(&case.nodes);
     let plan = Vec::new();
     let mut builder = PlanBuilder { shape: &shape, kinds, busy, timed: false, losable, lost, plan };
     builder.add_plan(case, c);
+
+    // Keep the new faults that the scenario accepts together with the existing ones.
     let free = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
     let mut whole = AnyCase { network: links, ..case.clone() };
     for fault in builder.plan {
@@ -238,7 +272,8 @@ fn certain_kind(allowed: Faults, c: &mut impl Choices) -> Option<FaultKind> {
     (!kinds.is_empty()).then(|| c.pick(&kinds))
 }
 
-fn network(shape: &Shape, kinds: Faults, calm: bool, c: &mut impl Choices) -> Network {
+/// Generates a network's latencies, and its rates per thousand for the message faults in `kinds`.
+fn network(shape: &Shape, kinds: Faults, c: &mut impl Choices) -> Network {
     let stream = shape.ordered || shape.streams && c.below(4) == 0;
     let profile = if stream { Profile::Stream } else { Profile::Datagram };
     let fastest = Duration::from_micros(c.pick(&[100, 1000, 1000, 5000]));
@@ -246,7 +281,7 @@ fn network(shape: &Shape, kinds: Faults, calm: bool, c: &mut impl Choices) -> Ne
     let tail = c.pick(&[Duration::from_millis(50), Duration::from_millis(200), MAX_DELAY]);
     let mut chance = |kind, rates: &[u16]| {
         let rate = c.pick(rates);
-        if kinds.has(kind) && !calm { rate } else { 0 }
+        if kinds.has(kind) { rate } else { 0 }
     };
     Network {
         profile,
@@ -266,11 +301,13 @@ pub(crate) fn clamp_call_time(case: &AnyCase, nanos: u64) -> Duration {
     Duration::from_nanos(nanos).min(case.end_at.saturating_sub(time_to_end(case)))
 }
 
+/// Generates the calls, most of which start before `busy`.
 fn calls(
     scenario: &dyn Erased,
     shape: &Shape,
     nodes: &[AnyConfig],
-    (busy, heal_at): (Duration, Duration),
+    busy: Duration,
+    heal_at: Duration,
     c: &mut impl Choices,
 ) -> Vec<Call<AnyOp>> {
     let draw = scenario.op();
@@ -278,6 +315,7 @@ fn calls(
     let count = if c.below(4) == 0 { 1 + c.below(most) } else { most };
     let entries: Vec<Vec<NodeId>> =
         (0..shape.clients).map(|client| scenario.entries(nodes, client)).collect();
+
     // Most calls overlap the faults. Some check that the cluster still works afterwards.
     let mut times: Vec<Duration> = (0..count)
         .map(|_| {
@@ -287,6 +325,7 @@ fn calls(
         })
         .collect();
     times.sort_unstable();
+
     let mut calls = Vec::with_capacity(times.len());
     for (id, at) in times.into_iter().enumerate() {
         let client = c.below(u64::from(shape.clients.max(1))) as u16;

@@ -75,6 +75,7 @@ impl Counterexample {
     /// Returns the seed that finds this failure again. Returns `None` if no seed generates
     /// its case, as for some finds of a fuzz target.
     pub fn token(&self) -> Option<SeedToken> {
+        // The flags start with `--seed TOKEN`.
         repro::origin(&self.repro)?.get(1)?.parse().ok()
     }
 
@@ -89,7 +90,9 @@ impl Counterexample {
         let (calls, faults) = self.after;
         let mut parts = vec![words::size((calls, faults + count(Tag::Stall)))];
         for (number, noun) in [(count(Tag::Hold), "hold"), (count(Tag::Preemption), "preemption")] {
-            parts.extend((number > 0).then(|| words::plural(number, noun)));
+            if number > 0 {
+                parts.push(words::plural(number, noun));
+            }
         }
         parts.join(", ")
     }

@@ -10,35 +10,50 @@ use std::process::Output;
 const LAST_LINES: usize = 12;
 /// The number of lines that it shows before and after an error, and at the end.
 const CONTEXT: usize = 3;
+/// The most words in the [`gist`] of an error.
+const GIST_WORDS: usize = 4;
 /// The words before the location in a message of Rust's panic hook.
 const PANICKED: &str = " panicked at ";
 
 /// Returns the index of the line that says why a program has failed, and the error in that line.
+/// It prefers the last panic, then the last exception, and then a server's last fatal message.
 pub fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
-    /// Go's and Rust's panics, exceptions, and then servers' own words.
-    const FINDERS: [fn(&str) -> Option<usize>; 3] = [
-        |line| {
-            let is_go = line.starts_with("panic: ") || line.starts_with("fatal error: ");
-            if is_go { Some(0) } else { line.find("panicked at ") }
-        },
-        |line| {
-            let is_class = |word: &&str| {
-                let name = word.trim_end_matches(':');
-                // Node puts a code before the colon: `Error [ERR_MODULE_NOT_FOUND]: …`.
-                let is_named = name.contains('.')
-                    || word.ends_with(':')
-                    || line.starts_with(&format!("{word} ["));
-                is_named && (name.ends_with("Error") || name.ends_with("Exception"))
-            };
-            let is_frame = line.starts_with(char::is_whitespace);
-            line.split(' ').find(is_class).filter(|_| !is_frame).and_then(|word| line.find(word))
-        },
-        |line| ["PANIC", "FATAL", "Fatal", "fatal"].iter().find_map(|word| line.find(word)),
-    ];
-    FINDERS.iter().find_map(|find| {
-        let mut lines = lines.iter().map(AsRef::as_ref).enumerate().rev();
-        lines.find_map(|(index, line)| Some((index, &line[find(line)?..])))
-    })
+    for find in [find_panic, find_exception, find_fatal_message] {
+        for (index, line) in lines.iter().map(AsRef::as_ref).enumerate().rev() {
+            if let Some(start) = find(line) {
+                return Some((index, &line[start..]));
+            }
+        }
+    }
+    None
+}
+
+/// Returns the offset of a Go or Rust panic in a line.
+fn find_panic(line: &str) -> Option<usize> {
+    let is_go = line.starts_with("panic: ") || line.starts_with("fatal error: ");
+    if is_go { Some(0) } else { line.find("panicked at ") }
+}
+
+/// Returns the offset of an exception's class in a line, such as `KeyError:`.
+fn find_exception(line: &str) -> Option<usize> {
+    let is_stack_frame = line.starts_with(char::is_whitespace);
+    if is_stack_frame {
+        return None;
+    }
+
+    let is_class = |word: &&str| {
+        let name = word.trim_end_matches(':');
+        // Node puts a code before the colon: `Error [ERR_MODULE_NOT_FOUND]: …`.
+        let is_named =
+            name.contains('.') || word.ends_with(':') || line.starts_with(&format!("{word} ["));
+        is_named && (name.ends_with("Error") || name.ends_with("Exception"))
+    };
+    line.find(line.split(' ').find(is_class)?)
+}
+
+/// Returns the offset of a word with which servers log their last error.
+fn find_fatal_message(line: &str) -> Option<usize> {
+    ["PANIC", "FATAL", "Fatal", "fatal"].iter().find_map(|word| line.find(word))
 }
 
 /// A message of Rust's panic hook in a program's output.
@@ -128,10 +143,13 @@ pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -
         "SyntaxError",
         "unexpected EOF while looking",
     ];
-    let known = || MISSING.iter().chain(MALFORMED.iter().filter(|_| has_no_data));
+    let malformed: &[&str] = if has_no_data { &MALFORMED } else { &[] };
+    let known = || MISSING.iter().chain(malformed);
+
     let text = [stdout, stderr].map(|bytes| String::from_utf8_lossy(bytes)).join("\n");
     let is_message = |line: &&str| line.starts_with(|c: char| !c.is_whitespace());
     let lines: Vec<_> = text.lines().filter(is_message).collect();
+
     // An earlier line may be about an optional import, without which the program has gone on.
     let last = lines.len().saturating_sub(2);
     let start = cause(&lines).map_or(last, |(index, _)| index);
@@ -143,7 +161,14 @@ pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -
 /// because shrinking must not turn "lost job 7" into "no such file".
 pub fn gist(error: &str) -> String {
     let is_word = |word: &&str| word.chars().all(|c| c.is_alphabetic() || ".:_".contains(c));
-    one_line(&error.split_whitespace().take_while(is_word).take(4).collect::<Vec<_>>().join(" "))
+    one_line(
+        &error
+            .split_whitespace()
+            .take_while(is_word)
+            .take(GIST_WORDS)
+            .collect::<Vec<_>>()
+            .join(" "),
+    )
 }
 
 /// Describes how a command has ended, with the lines of its output that say why.

@@ -1,4 +1,7 @@
 //! The result of a replay, and what it means for the status of its saved case.
+//!
+//! A *neighbor* is a slightly changed copy of a saved case, which may still reach the case's bug
+//! after the code has changed.
 
 use crate::case::context::{CHANGED_INPUT, VARIABLE};
 use crate::case::repro::{self, Repro, Status};
@@ -86,6 +89,7 @@ impl Replay {
         let shown = path.display();
         let mark = format!("If you have fixed its bug, run `{program} mark-fixed {shown}`");
         match (self.status, &self.replayed) {
+            // Refitting the faults would not help with these two.
             (_, Replayed::Drifted(why))
                 if self.is_nondeterministic() || why.starts_with(OTHER_PROCESSOR) =>
             {
@@ -93,18 +97,7 @@ impl Replay {
             }
             (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
             (Status::Open, Replayed::Passes) => {
-                let inputs = self.story.iter().filter_map(|line| line.strip_prefix(CHANGED_INPUT));
-                let (variables, others): (Vec<_>, Vec<_>) =
-                    inputs.partition(|change| change.starts_with(VARIABLE));
-                let has_same_files = others.iter().all(|change| change.starts_with("and "));
-
-                let why = match variables.join("; ") {
-                    none if none.is_empty() => format!("which any change can cause. {mark}"),
-                    changes if has_same_files => {
-                        format!("and {changes}. Restore that to see the failure again")
-                    }
-                    changes => format!("and {changes}. {mark}"),
-                };
+                let why = self.explain_pass(&mark);
                 Err(format!("{shown}: open, but it passes, {why}"))
             }
             (Status::Fixed, Replayed::Reproduces) => {
@@ -113,6 +106,26 @@ impl Replay {
             (_, Replayed::Drifted(why)) => Err(format!(
                 "{shown}: drifted: {why}; `{program} shrink --refit {shown}` refits its faults"
             )),
+        }
+    }
+
+    /// Says why an open case may pass, and what to do. `mark` is the advice to mark it as fixed,
+    /// which is left out if only environment variables have changed.
+    fn explain_pass(&self, mark: &str) -> String {
+        let inputs = self.story.iter().filter_map(|line| line.strip_prefix(CHANGED_INPUT));
+        let (variables, others): (Vec<_>, Vec<_>) =
+            inputs.partition(|change| change.starts_with(VARIABLE));
+        if variables.is_empty() {
+            return format!("which any change can cause. {mark}");
+        }
+
+        let changes = variables.join("; ");
+        // The line "and 3 more" ends a long list, and names no file.
+        let has_same_files = others.iter().all(|change| change.starts_with("and "));
+        if has_same_files {
+            format!("and {changes}. Restore that to see the failure again")
+        } else {
+            format!("and {changes}. {mark}")
         }
     }
 

@@ -113,8 +113,10 @@ impl Why {
         let Some(Turning { before, after }) = self.turning else {
             let always = self.futures.iter().all(|future| future.failed == future.tried);
             let line = "  certain  from the start: all continuations fail, with no generated fault";
-            return Vec::from_iter((always && !self.futures.is_empty()).then(|| line.to_owned()));
+            let is_certain = always && !self.futures.is_empty();
+            return if is_certain { vec![line.to_owned()] } else { Vec::new() };
         };
+
         let past = &self.events[..after.events.min(self.events.len())];
         let mut lines = vec![format!(
             "  certain  at {}: {} of {} continuations without further faults fail, and {} of {} \
@@ -125,6 +127,7 @@ impl Why {
             before.failed,
             before.tried
         )];
+
         let describe = |event: &TraceEvent, text: &str| {
             let name = self.names.get(event.node.index()).map_or("", String::as_str);
             format!("{}, {name}: {text}", time(event.at))
@@ -144,10 +147,14 @@ impl Why {
     }
 }
 
-/// Returns the event of the last fault. That is its first one: the others are its damage.
+/// Returns the event that injects the last fault. A fault's later events only report its damage.
 #[doc(hidden)]
 pub fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
     let last = events.iter().rfind(|event| event.what == EventKind::Fault)?;
+    if last.origin.is_none() {
+        return Some(last);
+    }
+
     let is_same = |event: &&TraceEvent| event.what == last.what && event.origin == last.origin;
-    last.origin.and_then(|_| events.iter().find(is_same)).or(Some(last))
+    events.iter().find(is_same)
 }

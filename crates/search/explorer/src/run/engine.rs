@@ -2,6 +2,9 @@
 //! this process. Any other engine takes a case as text and returns its outcome. The engines
 //! themselves are in [`engines`](crate::engines).
 //!
+//! A *snapshot* is a stored state of started machines, from which a run can go on. A *cold* run
+//! starts from the beginning instead. A *neighbor* is a slightly changed copy of a saved case.
+//!
 //! This module imports [`AnyScenario`] from a higher layer. The public API forces that:
 //! [`Engine::judge_scenario`] takes a scenario, and the scenario's methods take engines.
 
@@ -46,7 +49,7 @@ pub const REAL_KINDS: Faults = Faults::of(&[
     FaultKind::ClientCrash,
 ]);
 
-/// The result of a run that a campaign counts.
+/// The result of a run that a search counts.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Judged {
@@ -75,23 +78,23 @@ pub enum Purpose {
     Shrinking,
     /// It is compared with another run, so it may have more events.
     Comparing,
-    /// It is shown beside the story of a similar case.
+    /// It is shown beside the trace of a similar case.
     Contrast,
 }
 
-/// A case of a campaign, as [`Engine::count`] sees it.
+/// A case of a search, as [`Engine::count`] sees it.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Counted<'a> {
-    /// Its index in the campaign.
+    /// Its index in the search.
     pub index: u64,
     /// Its seed.
     pub seed: Seed,
     /// Its verdict.
     pub verdict: &'a Verdict,
-    /// Whether the campaign ignores its failure.
+    /// Whether the search ignores its failure.
     pub is_ignored: bool,
-    /// Whether the campaign ends with it, so that later cases do not count.
+    /// Whether the search ends with it, so that later cases do not count.
     pub is_last: bool,
 }
 
@@ -131,7 +134,7 @@ pub struct Counted<'a> {
 /// let narrow = CaseOptions { engine: Some(Arc::new(External)), ..CaseOptions::default() };
 /// ```
 pub trait Engine: Debug + Send + Sync {
-    /// Returns the name used in commands and repros, such as `madsim`.
+    /// Returns the name used in commands and saved cases, such as `madsim`.
     fn name(&self) -> &'static str;
 
     /// Returns the kinds of faults that the engine supports.
@@ -166,14 +169,14 @@ pub trait Engine: Debug + Send + Sync {
         false
     }
 
-    /// Returns whether a failure from a snapshot may end a search before it has run cold. Only its
-    /// shrunk case then does.
+    /// Returns whether a failure from a snapshot may end a search before it has run cold. If so,
+    /// only the shrunk case is confirmed by a cold run.
     #[doc(hidden)]
     fn trusts_snapshots(&self) -> bool {
         false
     }
 
-    /// Runs a case that a campaign has drawn. Unless `is_cold`, it may start from a snapshot.
+    /// Runs a case that a search has drawn. Unless `is_cold`, it may start from a snapshot.
     #[doc(hidden)]
     fn judge_for_search(&self, scenario: &dyn AnyScenario, case: &str, _is_cold: bool) -> Judged {
         self.judge_scenario(scenario, case, false).0.into()
@@ -192,7 +195,7 @@ pub trait Engine: Debug + Send + Sync {
         0
     }
 
-    /// Remembers that number for later commands.
+    /// Stores the result of [`Engine::passed_neighbors`] for later commands.
     #[doc(hidden)]
     fn keep_passed_neighbors(&self, _key: &str, _count: usize) {}
 
@@ -210,7 +213,7 @@ pub trait Engine: Debug + Send + Sync {
         None
     }
 
-    /// Adds up the [evidence](Judged::evidence) of a campaign's case.
+    /// Adds up the [evidence](Judged::evidence) of a search's case.
     #[doc(hidden)]
     fn count(&self, _case: Counted<'_>, _evidence: Option<Box<dyn Any>>) {}
 

@@ -14,7 +14,7 @@ use world::{FaultKind, Faults, TraceEvent};
 /// The failures that show a protocol's flaw. A signature is often not enough to tell them from
 /// others, so a focus can also name their cause.
 ///
-/// A [focused](crate::Budget::focused) campaign ignores other failures, and the shrinker never
+/// A [focused](crate::Budget::focused) search ignores other failures, and the shrinker never
 /// turns a failure within the focus into one outside it.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

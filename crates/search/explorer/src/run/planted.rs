@@ -26,12 +26,12 @@ pub(crate) type Run<Op, Config> =
     Box<dyn Fn(&Case<Op, Config>, Watch<'_>) -> (Outcome, Record) + Send + Sync>;
 
 impl<Op: 'static, Config: 'static> Planted<Op, Config> {
-    /// Creates a bug that this build can list but not run.
+    /// Creates a mutant that this build can list but not run.
     pub fn unbuilt(id: &'static str, about: String, expected: Expected) -> Self {
         Self { id, about, expected, run: None }
     }
 
-    /// Returns whether this build can run the bug.
+    /// Returns whether this build can run the mutant.
     pub fn is_built(&self) -> bool {
         self.run.is_some()
     }

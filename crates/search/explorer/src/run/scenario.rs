@@ -1,4 +1,7 @@
 //! Scenarios: what to try with a protocol, and what must hold.
+//!
+//! The methods with `doc(hidden)` are not for users. Tribunal's own scenarios implement them, most
+//! of all the one that runs services and programs.
 
 pub use super::shape::{Expected, Shape};
 
@@ -177,36 +180,36 @@ pub trait Scenario: Send + Sync + 'static {
     fn vary_case(&self, _case: &mut CaseFor<Self>) {}
 
     /// Returns the seed of a search's case, if the scenario has planned that one. Otherwise returns
-    /// its index among the other cases.
+    /// `Err` with its index among the cases that are not planned.
     #[doc(hidden)]
     fn planned_seed(&self, index: u64) -> Result<world::Seed, u64> {
         Err(index)
     }
 
-    /// Returns the case of such a seed.
+    /// Returns the case of a [planned seed](Self::planned_seed), or `None` for any other seed.
     #[doc(hidden)]
     fn planned_case(&self, _seed: world::Seed) -> Option<CaseFor<Self>> {
         None
     }
 
-    /// Returns the faults that it keeps in its nodes' configurations, because they have no
+    /// Returns the faults that the scenario keeps in the nodes' configurations, as they have no
     /// [`Kind`](world::Kind). Each has an id for [`Origin::Fault`](world::Origin), and a text.
     #[doc(hidden)]
     fn own_faults(&self, _nodes: &[ConfigOf<Self>]) -> Vec<(u32, String)> {
         Vec::new()
     }
 
-    /// Removes one of its [`own_faults`](Self::own_faults).
+    /// Removes one of the [`own_faults`](Self::own_faults).
     #[doc(hidden)]
     fn remove_own_fault(&self, _nodes: &mut [ConfigOf<Self>], _id: u32) {}
 
-    /// Replaces its [`own_faults`](Self::own_faults) with those that its engine has scheduled, and
-    /// has written as this text.
+    /// Replaces the [`own_faults`](Self::own_faults) with those in `text`, which the engine's
+    /// scheduler has written.
     #[doc(hidden)]
     fn set_own_faults(&self, _nodes: &mut [ConfigOf<Self>], _text: &str) {}
 
-    /// Describes each setting that does not have its usual value, and returns with it the
-    /// configurations in which it does.
+    /// Returns each setting that differs from its default: a description, and the configurations
+    /// with that one setting reset.
     #[doc(hidden)]
     fn unusual_settings(&self, _nodes: &[ConfigOf<Self>]) -> Vec<(String, Vec<ConfigOf<Self>>)> {
         Vec::new()
@@ -236,7 +239,7 @@ pub trait Scenario: Send + Sync + 'static {
         true
     }
 
-    /// Returns the names of the script's columns.
+    /// Returns the names of the [script](Self::has_script)'s columns in a trace.
     #[doc(hidden)]
     fn script_names(&self) -> &'static [&'static str] {
         &["client (script)"]
@@ -276,7 +279,7 @@ pub trait Scenario: Send + Sync + 'static {
         format!("{op:?}")
     }
 
-    /// Returns whether its runs are so slow that it has a [`Pass::Quick`].
+    /// Returns whether runs are so slow that the scenario has a [`Pass::Quick`].
     #[doc(hidden)]
     fn has_slow_runs(&self) -> bool {
         false
@@ -288,7 +291,7 @@ pub trait Scenario: Send + Sync + 'static {
         None
     }
 
-    /// Runs one of its own passes on the shrinker's smallest case so far.
+    /// Runs one of the scenario's passes on the shrinker's smallest case so far.
     #[doc(hidden)]
     fn shrink_pass(&self, _pass: Pass, _case: CaseFor<Self>, _with: Candidates<'_, CaseFor<Self>>) {
     }

@@ -6,7 +6,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// What an event means to a story, beyond its kind and its text.
+/// What an event means to a trace, beyond its kind and its text.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Meaning {
@@ -27,7 +27,8 @@ pub enum Meaning {
 #[doc(hidden)]
 pub use history::Intent;
 
-/// A decoded request and its reply, as a story shows them. Its times are those of its events.
+/// A decoded request and its reply, as a trace shows them. Its times are those of its events, in
+/// virtual nanoseconds.
 #[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Exchange {
@@ -71,7 +72,8 @@ pub struct Traced {
     pub meanings: BTreeMap<usize, Meaning>,
     /// Its decoded requests.
     pub exchanges: Vec<Exchange>,
-    /// The time of the result that the verdict is about, if the run has gone on after that.
+    /// The time of the result that the verdict is about, in virtual nanoseconds, if the run has
+    /// gone on after that.
     pub horizon: Option<u64>,
     /// The ways in which it has not done what its case says, besides [`Record::missed`].
     pub drift: Vec<String>,
@@ -85,15 +87,14 @@ pub struct Traced {
 
 impl From<(Outcome, Record)> for Traced {
     fn from((outcome, record): (Outcome, Record)) -> Self {
-        let (meanings, exchanges, horizon, drift, witnesses) = Default::default();
         Self {
             outcome,
             record,
-            meanings,
-            exchanges,
-            horizon,
-            drift,
-            witnesses,
+            meanings: BTreeMap::new(),
+            exchanges: Vec::new(),
+            horizon: None,
+            drift: Vec::new(),
+            witnesses: BTreeMap::new(),
             unchecked: None,
             data: Rc::new(()),
         }

@@ -20,11 +20,15 @@ pub(super) fn run(
     seed: Seed,
 ) -> Option<(AnyCase, Judged)> {
     let engine = runner.engine().filter(|engine| engine.properties().has_scheduler)?;
+
+    // A random case supplies the cluster, and a call that serves as the template for all.
     let narrow = CaseOptions { max_calls: Some(1), ..space.narrow.clone() };
     let mut case = from_seed(space.scenario, seed, &narrow);
-    let (template, calls) = (case.calls.pop()?, space.shape.calls);
-    let c = &mut SeededChoices::new(!seed.0);
-    let (ops, first_read) = pool.updates_and_reads(space, &case.nodes, calls.into(), c);
+    let template = case.calls.pop()?;
+    let calls = space.shape.calls;
+    // The inverted seed keeps these choices independent of those for the random case.
+    let choices = &mut SeededChoices::new(!seed.0);
+    let (ops, first_read) = pool.updates_and_reads(space, &case.nodes, calls.into(), choices);
     let call = |(id, op)| Call { id, op, ..template.clone() };
     case.calls = (0..).zip(ops.iter().cloned()).map(call).collect();
 
@@ -39,6 +43,7 @@ pub(super) fn run(
         space.scenario.set_own_faults(&mut case.nodes, &text);
     }
 
+    // The engine's calls refer to their operations by index.
     let call = |Call { id, at, client, to, op }: Call<usize>| {
         Some(Call { id, at, client, to, op: ops.get(op)?.clone() })
     };

@@ -1,4 +1,4 @@
-//! Search strategies, which choose a campaign's cases. They only propose cases: shrinking, saving
+//! Search strategies, which choose a search's cases. They only propose cases: shrinking, saving
 //! and replaying do not depend on them.
 //!
 //! - A random case is generated from its seed, by [`generate`](crate::generate).
@@ -8,7 +8,7 @@
 //!   (`delegated`). On other engines, such a case keeps the times and faults of a random one.
 //! - The `sweep` systematically tries faults and message orders on a few small workloads.
 //!
-//! No case of a campaign depends on the outcome of another, so threads and shards can divide it
+//! No case of a search depends on the outcome of another, so threads and shards can divide it
 //! freely.
 
 mod delegated;
@@ -30,6 +30,7 @@ use crate::case::runner::Runner;
 use crate::generate::seeds::{batched_seed, pool_of, scheduled_seed, seed_of};
 use crate::generate::{CaseOptions, DISKS, SeededChoices, from_seed};
 use crate::run::engine::Judged;
+use crate::run::outcome::Outcome;
 use crate::run::scenario::{CaseFor, Scenario};
 use checkers::{Anomaly, Verdict};
 use space::Space;
@@ -43,20 +44,27 @@ const FAVORED_PERIOD: u64 = 4;
 impl Strategy {
     /// Returns the seed of the case with this index. The cases of a sweep have none. A search with
     /// costly runs is short, so it skips the random prefix.
-    pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, index: u64) -> Seed {
-        let skips = self != Self::Random && runner.properties().has_costly_runs;
-        let index = match skips.then(|| runner.scenario().planned_seed(index)) {
-            Some(Ok(planned)) => return planned,
-            Some(Err(index)) => index.saturating_add(RANDOM_PREFIX),
-            None => index,
+    pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, mut index: u64) -> Seed {
+        let skips_prefix = self != Self::Random && runner.properties().has_costly_runs;
+        if skips_prefix {
+            match runner.scenario().planned_seed(index) {
+                Ok(planned) => return planned,
+                Err(among_others) => index = among_others.saturating_add(RANDOM_PREFIX),
+            }
+        }
+
+        let is_random = if skips_prefix && runner.scenario().favors_scheduler() {
+            index % FAVORED_PERIOD == FAVORED_PERIOD - 1
+        } else {
+            self.is_random(index)
         };
-        let random = if runner.has_snapshots() { batched_seed } else { seed_of };
-        let is_random = match skips && runner.scenario().favors_scheduler() {
-            true => index % FAVORED_PERIOD == FAVORED_PERIOD - 1,
-            false => self.is_random(index),
-        };
-        let seed = if is_random { random } else { scheduled_seed };
-        seed(campaign, index)
+        if !is_random {
+            scheduled_seed(campaign, index)
+        } else if runner.has_snapshots() {
+            batched_seed(campaign, index)
+        } else {
+            seed_of(campaign, index)
+        }
     }
 }
 
@@ -68,17 +76,25 @@ pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &CaseOptions)
 
 /// Generates the case of any seed, random or scheduled.
 pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -> AnyCase {
-    Search::new(scenario, narrow).generate(seed).0
+    let (case, _) = Search::new(scenario, narrow).generate(seed);
+    case
 }
 
 /// The result of comparing a case's first run with its replay.
 pub(crate) enum Replay {
     /// The case needs no further check for determinism.
     Confirmed,
-    /// The campaign's own checks still apply.
+    /// The search's own checks still apply.
     Unconfirmed,
     /// The two runs differ in this way.
     Differs(String),
+}
+
+/// A case that a search has run.
+pub(crate) struct Tried {
+    pub(crate) case: AnyCase,
+    pub(crate) judged: Judged,
+    pub(crate) replay: Replay,
 }
 
 /// Generates and runs cases. Each thread has its own `Search`, which caches the data that
@@ -92,7 +108,8 @@ pub(crate) struct Search<'a> {
 
 impl<'a> Search<'a> {
     pub(crate) fn new(scenario: &'a dyn Erased, narrow: &'a CaseOptions) -> Self {
-        let (runner, space) = (narrow.runner(scenario), Space::new(scenario, narrow));
+        let runner = narrow.runner(scenario);
+        let space = Space::new(scenario, narrow);
         Self { runner, space, pool: CachedPool::default(), cursor: sweep::Cursor::default() }
     }
 
@@ -105,39 +122,66 @@ impl<'a> Search<'a> {
         seed: Seed,
         replays: bool,
         is_trusted: &dyn Fn(&Anomaly) -> bool,
-    ) -> (AnyCase, Judged, Replay) {
-        let (runner, (case, scheduled)) = (self.runner, self.generate(seed));
-        let mut first = scheduled
-            .or_else(|| runner.has_snapshots().then(|| runner.judge_for_search(&case, false)));
-        if let Some(failed) =
-            first.take_if(|first| first.outcome.verdict.anomaly().is_some_and(is_trusted))
-        {
-            return (case, failed, Replay::Confirmed);
+    ) -> Tried {
+        let runner = self.runner;
+        let (case, mut first) = self.generate(seed);
+        if first.is_none() && runner.has_snapshots() {
+            let is_cold = false;
+            first = Some(runner.judge_for_search(&case, is_cold));
         }
-        let passed = first.take_if(|first| first.outcome.verdict.holds() && !replays);
-        let Judged { mut outcome, evidence } =
-            passed.unwrap_or_else(|| runner.judge_for_search(&case, true));
+
         let mut replay = Replay::Unconfirmed;
-        if let Some(Judged { outcome: first, .. }) = first {
-            // Only the heap engine promises that a replay equals the first run.
-            if runner.engine().is_none() {
-                if let Err(difference) = repeat::check_replay(runner, &case, &first, &outcome) {
-                    replay = Replay::Differs(difference);
-                }
-            } else if repeat::agree(&first, &outcome) {
-                replay = Replay::Confirmed;
-            } else if !runner.blame_snapshots(&case)
-                && let Some(anomaly) = first.verdict.anomaly().filter(|_| outcome.verdict.holds())
-            {
-                let why = format!("seed {seed} failed ({anomaly}), but not when it was replayed");
-                outcome.verdict = Verdict::Unknown(why);
+        let mut judged = match first {
+            Some(first) if first.outcome.verdict.anomaly().is_some_and(is_trusted) => {
+                return Tried { case, judged: first, replay: Replay::Confirmed };
             }
-        }
+            Some(first) if first.outcome.verdict.holds() && !replays => first,
+            first => {
+                let is_cold = true;
+                let mut cold = runner.judge_for_search(&case, is_cold);
+                if let Some(first) = first {
+                    replay = self.compare_runs(seed, &case, &first.outcome, &mut cold.outcome);
+                }
+                cold
+            }
+        };
+
         // Metrics should describe ordinary runs, not those that the scheduler has prolonged.
-        if pool_of(seed).is_some() {
-            outcome.samples.clear();
+        let is_scheduled = pool_of(seed).is_some();
+        if is_scheduled {
+            judged.outcome.samples.clear();
         }
-        (case, Judged { outcome, evidence }, replay)
+        Tried { case, judged, replay }
+    }
+
+    /// Compares a run under the scheduler or from a snapshot with its replay, whose verdict counts.
+    fn compare_runs(
+        &self,
+        seed: Seed,
+        case: &AnyCase,
+        first: &Outcome,
+        replayed: &mut Outcome,
+    ) -> Replay {
+        // Only the heap engine promises that a replay equals the first run.
+        if self.runner.engine().is_none() {
+            return match repeat::check_replay(self.runner, case, first, replayed) {
+                Ok(()) => Replay::Unconfirmed,
+                Err(difference) => Replay::Differs(difference),
+            };
+        }
+        if repeat::agree(first, replayed) {
+            return Replay::Confirmed;
+        }
+
+        // Unless a faulty snapshot explains it, a failure that vanishes must not count as a pass.
+        if !self.runner.blame_snapshots(case)
+            && replayed.verdict.holds()
+            && let Some(anomaly) = first.verdict.anomaly()
+        {
+            let why = format!("seed {seed} failed ({anomaly}), but not when it was replayed");
+            replayed.verdict = Verdict::Unknown(why);
+        }
+        Replay::Unconfirmed
     }
 
     /// Returns the case with this index in a sweep.
@@ -152,9 +196,14 @@ impl<'a> Search<'a> {
             return (case, None);
         }
         let random = || from_seed(space.scenario, seed, space.narrow);
-        let Some(key) = pool_of(seed).filter(|_| !space.narrow.limits_size()) else {
+        // Only random cases support limits on their size, and only a scheduled seed has a pool.
+        if space.narrow.limits_size() {
+            return (random(), None);
+        }
+        let Some(key) = pool_of(seed) else {
             return (random(), None);
         };
+
         let pool = self.pool.get(space, key);
         if let Some((case, outcome)) = delegated::run(self.runner, space, pool, seed) {
             return (case, Some(outcome));
@@ -168,6 +217,7 @@ impl<'a> Search<'a> {
             }
             return (case, None);
         }
+
         let scheduled = scheduled::run(&self.runner, space, pool, seed);
         scheduled.map_or_else(|| (random(), None), |(case, outcome)| (case, Some(outcome.into())))
     }

@@ -1,10 +1,13 @@
 //! Workloads whose operations conflict. Most rare bugs need a few operations of the right types on
 //! one key, and a read that shows the damage. This module never constructs operations: it draws
 //! them from the scenario's proptest strategy, and selects among them by their `Debug` text.
+//!
+//! A *pool* holds the drawn operations. An operation's *variant* stands for its type, such as
+//! `Put`, and its *key* for the object that it touches. Both are hashes: see [`Traits`].
 
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp};
-use crate::generate::seeds::campaign_of;
+use crate::generate::seeds::campaign_of as hash;
 use crate::generate::{Choices, SeededChoices, unfitted_ops};
 use std::collections::BTreeMap;
 
@@ -20,26 +23,37 @@ struct Traits {
 }
 
 impl Traits {
+    /// Splits a text into its values, which are numbers and strings, and the frame around them.
     fn of(text: &str) -> Self {
-        let (mut rest, mut frame, mut key, mut values) = (text, String::new(), None, 0);
+        let mut rest = text;
+        let mut frame = String::new();
+        let mut key = None;
+        let mut values = 0;
+
         while let Some(start) = rest.find(|c: char| c == '"' || c == '-' || c.is_ascii_digit()) {
             frame.push_str(&rest[..start]);
-            let end = match rest[start..].split_at(1) {
-                ("\"", string) => string.find('"').map(|end| end + 1),
-                (_, number) => number.find(|c: char| !c.is_ascii_digit()),
-            };
-            let (value, after) = rest[start..].split_at(end.map_or(rest.len() - start, |n| n + 1));
+            let (value, after) = split_value(&rest[start..]);
             // A node's id, such as `n2`, is not a key.
             let is_node =
                 frame.strip_suffix('n').is_some_and(|start| !start.ends_with(char::is_alphabetic));
             if values == 0 && !is_node {
-                key = Some(campaign_of(value));
+                key = Some(hash(value));
             }
-            (rest, values) = (after, values + 1);
+            rest = after;
+            values += 1;
         }
         frame.push_str(rest);
-        Self { variant: campaign_of(&frame), key, values }
+        Self { variant: hash(&frame), key, values }
     }
+}
+
+/// Splits off the number or the quoted string with which `text` starts.
+fn split_value(text: &str) -> (&str, &str) {
+    let tail_length = match text.split_at(1) {
+        ("\"", string) => string.find('"').map(|quote| quote + 1),
+        (_, number) => number.find(|c: char| !c.is_ascii_digit()),
+    };
+    text.split_at(tail_length.map_or(text.len(), |length| length + 1))
 }
 
 /// Operations to select from. Many cases share one pool, because drawing it is slow.
@@ -53,13 +67,35 @@ pub(super) struct Pool {
     classes: BTreeMap<Class, Vec<usize>>,
 }
 
-/// A set of a pool's operations: those of one variant, or of any, that have such a key.
-type Class = (Option<u64>, Keyed);
+/// A subset of a pool's operations.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Class {
+    /// Their variant, or `None` for any.
+    variant: Option<u64>,
+    keyed: Keyed,
+}
 
+/// The key that the operations of a [`Class`] have.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Keyed {
+    /// Any key, or none.
     Any,
-    With(Option<u64>),
+    Without,
+    With(u64),
+}
+
+/// Whether selected operations should contend for one key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keys {
+    One,
+    Any,
+}
+
+impl Keys {
+    /// Chooses one key three times in four.
+    fn draw(c: &mut SeededChoices) -> Self {
+        if c.below(4) == 0 { Self::Any } else { Self::One }
+    }
 }
 
 /// The operations of a pool that a case has not taken yet.
@@ -83,14 +119,16 @@ impl Stock<'_> {
 /// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
 const POOL_PER_CALL: usize = 12;
 
-/// The pool of the last scheduled case, with its key.
+/// The pool of the last scheduled case, with the seed from which it was drawn.
 #[derive(Default)]
 pub(super) struct CachedPool(Option<(u64, Pool)>);
 
 impl CachedPool {
-    /// Returns the pool with this key.
+    /// Returns the pool that is drawn from the seed `key`.
     pub(super) fn get(&mut self, space: &Space<'_>, key: u64) -> &Pool {
-        self.0.take_if(|(cached, _)| *cached != key);
+        if self.0.as_ref().is_some_and(|(cached, _)| *cached != key) {
+            self.0 = None;
+        }
         let (_, pool) = self.0.get_or_insert_with(|| {
             let size = POOL_PER_CALL * usize::from(space.shape.calls.max(1));
             (key, Pool::new(space, size, &mut SeededChoices::new(key)))
@@ -105,9 +143,11 @@ impl Pool {
         let describe = |op: AnyOp| (op.clone(), Traits::of(&space.scenario.op_text(&op)));
         let ops: Vec<_> = unfitted_ops(space.scenario, size, c).into_iter().map(describe).collect();
         let all = || ops.iter().map(|(_, traits)| traits);
+
         let mut variants: Vec<u64> = all().map(|traits| traits.variant).collect();
         variants.sort_unstable();
         let variants = variants.chunk_by(PartialEq::eq).map(|same| (same[0], same.len())).collect();
+
         let fewest = all().map(|traits| traits.values).min();
         let reads = all().filter(|traits| Some(traits.values) == fewest);
         let reads = reads.map(|traits| traits.variant).collect();
@@ -115,8 +155,8 @@ impl Pool {
         let mut classes = BTreeMap::<Class, Vec<usize>>::new();
         for (at, traits) in all().enumerate() {
             for variant in [None, Some(traits.variant)] {
-                for keyed in [Keyed::Any, Keyed::With(traits.key)] {
-                    classes.entry((variant, keyed)).or_default().push(at);
+                for keyed in [Keyed::Any, traits.key.map_or(Keyed::Without, Keyed::With)] {
+                    classes.entry(Class { variant, keyed }).or_default().push(at);
                 }
             }
         }
@@ -133,10 +173,12 @@ impl Pool {
         c: &mut SeededChoices,
     ) -> Vec<AnyOp> {
         // Random cases already cover the common variants, so favor rare ones when picking only a
-        // few.
+        // few. Each of the `few` favored variants is the rarest among `draws` random ones.
         let (few, draws) = c.pick(&[(0, 0), (1, 3), (2, 3), (2, 3), (16, 1), (16, 1)]);
         let mut rarest = || (0..draws).map(|_| c.pick(&self.variants)).min_by_key(|(_, n)| *n);
         let favored: Vec<u64> = (0..few).filter_map(|_| Some(rarest()?.0)).collect();
+
+        // A last read shows the damage. Sometimes one in three other operations is a read too.
         let (ends_with_read, reads_in_three) =
             c.pick(&[(false, 0), (true, 0), (true, 0), (true, 1)]);
         let variant = |nth| {
@@ -145,7 +187,7 @@ impl Pool {
             (!among.is_empty()).then(|| c.pick(among))
         };
         let variants: Vec<Option<u64>> = (1..=count).map(variant).collect();
-        self.take(space, nodes, c.below(4) != 0, &variants, c)
+        self.take(space, nodes, Keys::draw(c), &variants, c)
     }
 
     /// Selects operations for a case of `calls` calls: first updates, then reads. Also returns the
@@ -163,14 +205,16 @@ impl Pool {
         }
         let variants = self.variants.iter().map(|(variant, _)| *variant);
         let updates: Vec<u64> = variants.filter(|variant| !self.reads.contains(variant)).collect();
-        let one_key = c.below(4) != 0;
+        let keys = Keys::draw(c);
         if updates.is_empty() || c.below(4) == 0 {
-            return (self.take(space, nodes, one_key, &vec![None; calls], c), calls);
+            return (self.take(space, nodes, keys, &vec![None; calls], c), calls);
         }
+
+        // The engine chooses the mix, so it gets enough of each for three quarters of the calls.
         let each = (3 * calls).div_ceil(4);
         let variant = |nth| Some(c.pick(if nth < each { &updates } else { &self.reads }));
         let variants: Vec<_> = (0..2 * each).map(variant).collect();
-        (self.take(space, nodes, one_key, &variants, c), each)
+        (self.take(space, nodes, keys, &variants, c), each)
     }
 
     /// Replaces the operations of a case with conflicting ones selected from the pool.
@@ -187,26 +231,37 @@ impl Pool {
         &self,
         space: &Space<'_>,
         nodes: &[AnyConfig],
-        one_key: bool,
+        keys: Keys,
         variants: &[Option<u64>],
         c: &mut SeededChoices,
     ) -> Vec<AnyOp> {
         let size = self.ops.len();
-        let (mut stock, mut key) = (Stock { pool: self, taken: vec![false; size] }, None);
-        let take = |&variant: &Option<u64>| {
+        let mut stock = Stock { pool: self, taken: vec![false; size] };
+        let mut shared_key = None;
+        let mut ops = Vec::new();
+
+        for &variant in variants {
             let start = c.below(size as u64) as usize;
-            // An operation without a key fits any.
-            let fitting = [(variant, Keyed::With(key)), (variant, Keyed::With(None))];
-            let at = (key.and_then(|_| stock.next(start, &fitting)))
-                .or_else(|| stock.next(start, &[(variant, Keyed::Any)]))
-                .or_else(|| stock.next(start, &[(None, Keyed::Any)]))?;
+            let class = |keyed| Class { variant, keyed };
+            // Give up the shared key first, and then the variant. An operation without a key
+            // fits any key.
+            let found = shared_key
+                .and_then(|key| {
+                    stock.next(start, &[class(Keyed::With(key)), class(Keyed::Without)])
+                })
+                .or_else(|| stock.next(start, &[class(Keyed::Any)]))
+                .or_else(|| stock.next(start, &[Class { variant: None, keyed: Keyed::Any }]));
+            let Some(at) = found else { break };
 
             let (mut op, traits) = self.ops[at].clone();
-            (stock.taken[at], key) = (true, key.or(traits.key).filter(|_| one_key));
+            stock.taken[at] = true;
+            if keys == Keys::One {
+                shared_key = shared_key.or(traits.key);
+            }
             space.scenario.fit(&mut op, nodes);
-            Some(op)
-        };
-        variants.iter().map_while(take).collect()
+            ops.push(op);
+        }
+        ops
     }
 }
 
@@ -214,14 +269,16 @@ impl Pool {
 pub(super) fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     let count = case.calls.len();
     let pool = Pool::new(space, 1 + 8 * count, c);
-    let ops = pool.take(space, &case.nodes, true, &vec![None; count], c);
+    let ops = pool.take(space, &case.nodes, Keys::One, &vec![None; count], c);
     replace_ops(space, case, ops);
 }
 
 /// Replaces the operations of a case's calls, unless the scenario rejects the result.
 fn replace_ops(space: &Space<'_>, case: &mut AnyCase, ops: Vec<AnyOp>) {
     let before = case.calls.clone();
-    case.calls.iter_mut().zip(ops).for_each(|(call, op)| call.op = op);
+    for (call, op) in case.calls.iter_mut().zip(ops) {
+        call.op = op;
+    }
     if !space.scenario.valid(case) {
         case.calls = before;
     }

@@ -1,4 +1,7 @@
 //! Makes a counterexample of a failure: confirms it, shrinks it, and confirms the result.
+//!
+//! A run is *cold* if it starts from the beginning. The shrinker may start its runs from snapshots
+//! instead, so its result counts only once a cold run has failed too.
 
 use crate::campaign::{Broken, Finding};
 use crate::case::erased::{AnyCase, Erased};
@@ -8,19 +11,21 @@ use crate::generate::CaseOptions;
 use crate::report::counterexample::Counterexample;
 use crate::report::describe::{describe, unshrunk, without_story};
 use crate::run::abandon::unless_abandoned;
+use crate::run::traced::Traced;
 use crate::search::case_of;
 use crate::shrink::{Deadline, Depth, Effort, shrink_case};
 
 /// The maximum number of attempts to make a case fail on a nondeterministic engine.
 const TRIES: u32 = 10;
 
-/// Shrinks and describes a campaign's finding.
+/// Shrinks and describes a search's finding.
 pub(crate) fn exhibit_finding(
     scenario: &dyn Erased,
     finding: &Finding,
     narrow: &CaseOptions,
     effort: Option<&Effort>,
 ) -> Result<Counterexample, Broken> {
+    // If the finding's text cannot be read back, its seed generates the case again.
     let kept = text::parse_case(scenario, &finding.case);
     let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
     let runner = Runner::new(scenario, narrow.engine.as_ref());
@@ -62,38 +67,38 @@ fn shrink_and_describe(
 ) -> Result<Option<Counterexample>, Broken> {
     let seed = case.seed;
     let unrepeatable = |event| Broken::Nondeterminism { seed, event };
-    let tries = if runner.is_deterministic() { 1 } else { TRIES };
-    let failing = |case: &AnyCase| {
-        let mut runs = (0..tries).map(|_| runner.with_logs().trace(case));
-        runs.find(|run| run.outcome.verdict.is_violated())
-    };
-    // If runs are costly, each one here is also one that the shrinker needs.
-    // Only the result is then checked with another.
+
+    // Confirm the failure. Where runs are costly, save some: use the run that the shrinker needs
+    // anyway, and check only the shrunk case for determinism.
     let is_thrifty = runner.properties().has_costly_runs && effort.is_some();
-    let reused = is_thrifty.then(|| runner.for_shrinking().trace(&case));
-    let reused = reused.filter(|run| run.outcome.verdict.is_violated());
-    let Some(run) = reused.or_else(|| failing(&case)) else { return Ok(None) };
+    let Some(run) = failing_run(runner, &case, is_thrifty) else { return Ok(None) };
     let first = run.outcome.clone();
     // With snapshots, the search's own run can serve as the second, which saves a slow start.
     if !is_thrifty && cold_digest != Some(first.digest) {
         repeat::check(runner, &case, &first).map_err(unrepeatable)?;
     }
+
     // Shrinking needs a deterministic engine. On any other, a candidate might pass by chance.
-    let effort = effort.filter(|_| runner.is_deterministic());
+    let effort = if runner.is_deterministic() { effort } else { None };
     let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
         return Ok(describe(runner, unshrunk(runner, case), run));
     };
-    let (signature, deadline) = (anomaly.signature(), Deadline::new(effort));
+    let signature = anomaly.signature();
+    let deadline = Deadline::new(effort);
     let shrunk = shrink_case(runner, case.clone(), &signature, deadline, depth);
     let digest = cold_digest.unwrap_or(first.digest);
     let of_original = |exhibit| Counterexample { seed, digest, ..exhibit };
 
     let Some(run) = unless_abandoned(|| runner.with_logs().trace(&shrunk.case)) else {
-        // This needs no run, because the engine remembers the shrinker's outcomes.
+        // The run was abandoned, so report the case without a trace. That needs no further run,
+        // because the engine remembers the shrinker's outcomes.
         let outcome = runner.for_shrinking().judge(&shrunk.case);
         let describe = |anomaly| without_story(runner, shrunk, anomaly, outcome.digest);
         return Ok(outcome.verdict.anomaly().and_then(describe).map(of_original));
     };
+
+    // Confirm the result. If snapshots have misled the shrinker, the engine stops using them, and
+    // shrinking starts over.
     let outcome = &run.outcome;
     let is_confirmed =
         is_thrifty && repeat::agree(outcome, &runner.for_shrinking().judge(&shrunk.case));
@@ -107,4 +112,19 @@ fn shrink_and_describe(
         repeat::check(runner, &shrunk.case, outcome).map_err(unrepeatable)?;
     }
     Ok(describe(runner, shrunk, run).map(of_original))
+}
+
+/// Records a run of a case that fails, or returns `None` if none does. With `is_thrifty`, the first
+/// attempt is a run that the engine remembers for the shrinker.
+fn failing_run(runner: Runner<'_>, case: &AnyCase, is_thrifty: bool) -> Option<Traced> {
+    if is_thrifty {
+        let run = runner.for_shrinking().trace(case);
+        if run.outcome.verdict.is_violated() {
+            return Some(run);
+        }
+    }
+
+    let tries = if runner.is_deterministic() { 1 } else { TRIES };
+    let mut runs = (0..tries).map(|_| runner.with_logs().trace(case));
+    runs.find(|run| run.outcome.verdict.is_violated())
 }

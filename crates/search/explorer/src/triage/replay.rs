@@ -1,4 +1,8 @@
 //! Replays a saved case, and compares the result with its file.
+//!
+//! A case has *drifted* if it no longer tests what it did, for example because one of its faults
+//! finds no event. A *neighbor* is a slightly changed copy of a case. A change to the code can make
+//! a case miss its bug without fixing it, so the neighbors of a case that passes are tried too.
 
 use crate::case::context::Context;
 use crate::case::erased::AnyCase;
@@ -37,49 +41,52 @@ pub(crate) fn check(
     repeat: bool,
     limit: usize,
 ) -> Result<Checked, ReproError> {
-    let (repro, new) = repro::parse_migrated(runner.scenario(), path, text)?;
-    let run = runner.with_logs().trace(&repro.case);
-    let (saved, context) = (Context::of(text), runner.context(&repro.case, &run));
-    let mut notes = Vec::from_iter((!new.is_empty()).then(|| {
-        format!("  note     fields missing from the file were set to: {}", new.join(", "))
-    }));
-    notes.extend(context.describe_changes(&saved));
-    let (mut replayed, mut drifted) = (Replayed::of(&repro, &run.outcome.verdict), None);
+    let (repro, filled_in) = repro::parse_migrated(runner.scenario(), path, text)?;
+    let mut run = runner.with_logs().trace(&repro.case);
+    let saved = Context::of(text);
+    let context = runner.context(&repro.case, &run);
+
+    // A pass proves nothing if the case has drifted. But if the fix itself may have removed a
+    // fault's event, its absence is only worth a note.
+    let mut replayed = Replayed::of(&repro, &run.outcome.verdict);
+    let mut drifted = None;
     if replayed == Replayed::Passes
         && let Some(how) = drift(&run).or_else(|| context.drift_since(&saved).next())
     {
-        // If the fix itself may have removed the event, its absence is only worth a note.
-        match repro.status == Status::Fixed && runner.properties().has_unstable_events {
-            true => drifted = Some(how),
-            false => replayed = Replayed::Drifted(how),
+        if repro.status == Status::Fixed && runner.properties().has_unstable_events {
+            drifted = Some(how);
+        } else {
+            replayed = Replayed::Drifted(how);
         }
     }
-    notes.extend(drifted.iter().map(|how| format!("  note     {how}")));
-    notes.extend(run.unchecked.iter().map(|why| format!("  unchecked  {why}")));
-    let verdict = &run.outcome.verdict;
-    if repro.status == Status::Fixed && verdict.is_violated() && repro.predates_engine() {
-        let note = "the case was saved under an earlier simulated kernel, which may have hidden \
-                    this failure";
-        notes.push(format!("  note     {note}"));
-    }
+    let mut notes =
+        notes(&repro, &run, &filled_in, context.describe_changes(&saved), drifted.as_deref());
+
     let as_saved = repro::hex(run.outcome.digest) == repro.digest
         && (replayed == Replayed::Reproduces) == (repro.status == Status::Open);
-    let mut searches =
-        verdict.holds() && (repro.status == Status::Open || context.has_own_changes(&saved));
+    let may_miss_bug = run.outcome.verdict.holds()
+        && (repro.status == Status::Open || context.has_own_changes(&saved));
+    let mut limit = if may_miss_bug { limit } else { 0 };
     if repeat
         && !as_saved
         && let Err(event) = repeat::check(runner, &repro.case, &run.outcome)
     {
         replayed = Replayed::Drifted(format!("{NONDETERMINISM}: two runs differ: {event}"));
-        searches = false;
+        limit = 0;
     }
+
+    // A neighbor that has the saved failure is reported in place of the case.
     let key = format!("{text}{}{}", context.to_text(), run.outcome.digest);
-    let (tried, found) = search(runner, &repro, &run, &key, if searches { limit } else { 0 });
-    let (mut case, mut run, mut neighbor) = (repro.case, run, None);
-    if let Some((change, similar, failed)) = found {
+    let Neighbors { tried, failing } = try_neighbors(runner, &repro, &run, &key, limit);
+    let mut case = repro.case;
+    let mut neighbor = None;
+    if let Some(failing) = failing {
+        let change = failing.change;
         notes.push(format!("  nearby   the case passes, but similar case {tried} fails: {change}"));
-        (neighbor, replayed) = (repro_of(runner, &similar, &failed), Replayed::Reproduces);
-        (case, run) = (similar, failed);
+        neighbor = repro_of(runner, &failing.case, &failing.run);
+        replayed = Replayed::Reproduces;
+        case = failing.case;
+        run = failing.run;
     } else if tried > 0 {
         let cases = story::plural(tried, "similar case");
         notes.push(format!("  nearby   {cases} did not have this failure either"));
@@ -114,44 +121,92 @@ pub(crate) fn check(
     })
 }
 
-/// Runs a case's neighbors until one has the saved failure. Returns their number, and that one with
-/// its change and its cold run. Those that have already passed under this `key` do not run again.
-fn search(
+/// Returns the lines below a replay's trace that say what differs from the saved run.
+fn notes(
+    repro: &Repro<AnyCase>,
+    run: &Traced,
+    filled_in: &[String],
+    changed_inputs: Vec<String>,
+    drift: Option<&str>,
+) -> Vec<String> {
+    let mut notes = Vec::new();
+    if !filled_in.is_empty() {
+        let fields = filled_in.join(", ");
+        notes.push(format!("  note     fields missing from the file were set to: {fields}"));
+    }
+    notes.extend(changed_inputs);
+    notes.extend(drift.map(|how| format!("  note     {how}")));
+    notes.extend(run.unchecked.iter().map(|why| format!("  unchecked  {why}")));
+
+    if repro.status == Status::Fixed && run.outcome.verdict.is_violated() && repro.predates_engine()
+    {
+        let note = "the case was saved under an earlier simulated kernel, which may have hidden \
+                    this failure";
+        notes.push(format!("  note     {note}"));
+    }
+    notes
+}
+
+/// The result of trying a case's neighbors.
+struct Neighbors {
+    /// Their number, including those that are known to pass.
+    tried: usize,
+    failing: Option<FailingNeighbor>,
+}
+
+/// A neighbor that has the saved failure.
+struct FailingNeighbor {
+    /// How it differs from the saved case.
+    change: String,
+    case: AnyCase,
+    run: Traced,
+}
+
+/// Runs a case's neighbors until one has the saved failure. The engine remembers under `key` how
+/// many of the first ones have passed, and those do not run again.
+fn try_neighbors(
     runner: Runner<'_>,
     repro: &Repro<AnyCase>,
     run: &Traced,
     key: &str,
     limit: usize,
-) -> (usize, Option<(String, AnyCase, Traced)>) {
+) -> Neighbors {
+    let scenario = runner.scenario();
+    let neighbors = if limit > 0 { scenario.neighbors(&repro.case, run) } else { Vec::new() };
+    if neighbors.is_empty() {
+        return Neighbors { tried: 0, failing: None };
+    }
+
     let fails =
         |outcome: &Outcome| outcome.verdict.anomaly().is_some_and(|anomaly| repro.matches(anomaly));
-    let (scenario, mut tried) = (runner.scenario(), 0);
-    let neighbors = if limit > 0 { scenario.neighbors(&repro.case, run) } else { Vec::new() };
-    let engine = runner.engine().filter(|_| !neighbors.is_empty());
+    let engine = runner.engine();
     let mut passed = engine.as_ref().map_or(0, |engine| engine.passed_neighbors(key));
-    for (change, case) in
-        neighbors.into_iter().filter(|neighbor| scenario.can_run(&neighbor.1)).take(limit)
-    {
+    let mut tried = 0;
+
+    let runnable = neighbors.into_iter().filter(|(_, case)| scenario.can_run(case));
+    for (change, case) in runnable.take(limit) {
         tried += 1;
         if tried <= passed {
             continue;
         }
+
         let outcome = runner.for_shrinking().judge(&case);
         let is_decided = !matches!(outcome.verdict, Verdict::Unknown(_));
-        if let Some(engine) =
-            engine.as_ref().filter(|_| is_decided && !fails(&outcome) && tried == passed + 1)
+        if fails(&outcome) {
+            // That run may have started from a snapshot, so confirm it with one from the start.
+            let run = runner.with_logs().trace(&case);
+            if fails(&run.outcome) {
+                return Neighbors { tried, failing: Some(FailingNeighbor { change, case, run }) };
+            }
+        } else if is_decided
+            && tried == passed + 1
+            && let Some(engine) = &engine
         {
             passed = tried;
             engine.keep_passed_neighbors(key, passed);
         }
-        if fails(&outcome) {
-            let run = runner.with_logs().trace(&case);
-            if fails(&run.outcome) {
-                return (tried, Some((change, case, run)));
-            }
-        }
     }
-    (tried, None)
+    Neighbors { tried, failing: None }
 }
 
 /// Describes the first way in which a run has not done what its case says.

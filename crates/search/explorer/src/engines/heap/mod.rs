@@ -2,7 +2,7 @@
 //!
 //! The simulated cluster is [`World`], from `world::heap`. This module steps it, and calls the
 //! scenario's checks. Between two steps, `monitor` measures pending work, and `recorder` keeps the
-//! nodes' states for the page. A run's options are in `run/watch.rs`, because planted bugs and the
+//! nodes' states for the page. A run's options are in `run/watch.rs`, because mutants and the
 //! erased scenario pass them on.
 
 mod monitor;
@@ -19,6 +19,7 @@ pub use crate::run::round_trip::RoundTrips;
 pub use crate::run::watch::{Live, Turn, Watch};
 
 use super::verdict::too_long;
+use crate::run::measure::Sample;
 use crate::run::planted::{Planted, unknown_mutant};
 use crate::run::scenario::{CaseFor, Run, Scenario};
 use crate::run::shape::{Expected, time_to_end};
@@ -34,7 +35,8 @@ use world::{CaseOf, ClusterView, End, Make, Misuse, Mutant, World};
 /// Runs a case and checks it. A panic in a node or in the scenario is reported as a violation.
 #[doc(alias = "run_case")]
 pub fn judge<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> Outcome {
-    judge_with(scenario, case, Watch::default()).0
+    let (outcome, _) = judge_with(scenario, case, Watch::default());
+    outcome
 }
 
 /// Like [`judge`], but also records every event. The outcome is the same.
@@ -50,7 +52,7 @@ impl Watch<'_> {
     }
 }
 
-/// Runs a case on the scenario's protocol, or on the planted bug that the case names.
+/// Runs a case on the scenario's protocol, or on the mutant that the case names.
 pub(crate) fn judge_with<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
@@ -107,6 +109,7 @@ fn run<S: Scenario>(
         CaseFor::<S> { network: turn.links.clone(), faults, ..case.clone() }
     });
     let case = other.as_ref().unwrap_or(case);
+
     if watch.record {
         world.record();
     }
@@ -120,63 +123,11 @@ fn run<S: Scenario>(
     if let Some(live) = &live {
         world.schedule(live.longest_hold);
     }
+
     // The digest at the case's `end_at`, if the run is extended beyond it.
     let mut digest = None;
     let judged = catch(|| {
-        let mut invariant = scenario.invariant();
-        let branch_step = watch.turn.map_or(u64::MAX, |turn| turn.after);
-        let mut look = watch.look.map(StateRecorder::new);
-        let mut monitor = watch.monitor.then(Monitor::default);
-        loop {
-            while let Some(live) = &mut live
-                && let Some(now) = live.scheduler.act(&mut world)
-            {
-                if has_settled(scenario, &world, case, now) {
-                    live.settled_at = Some(now);
-                    return (Verdict::Holds, Vec::new());
-                }
-            }
-            if !world.step() {
-                break;
-            }
-            if let Some(look) = &mut look {
-                look.step(&world, &|node| scenario.shown(node));
-            }
-            if let Some(monitor) = monitor.as_mut().filter(|monitor| monitor.is_due(world.now())) {
-                monitor.poll(world.now(), scenario.pending(&world));
-            }
-            if let Some(turn) = watch.turn.filter(|_| world.steps() == branch_step) {
-                world.diverge(turn.seed, &turn.links, &turn.faults);
-            }
-            if let Verdict::Violated(anomaly) = invariant(&world)
-                && watch.ignored_checker != Some(&*anomaly.checker)
-            {
-                return (Verdict::Violated(anomaly), Vec::new());
-            }
-        }
-        let scheduled = live.as_ref().map(|_| scheduled_case(&world, case));
-        let case = scheduled.as_ref().unwrap_or(case);
-        let judge = |world: &World<S::Node>| {
-            if world.end() == End::Steps && !world.is_livelocked() {
-                return (too_long(world.steps(), world.now()), Vec::new());
-            }
-            let run = Run { case, scene: world };
-            conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
-                watch.filter(verdict)
-            })
-        };
-        let (mut verdict, mut samples) = judge(&world);
-        // An unfinished operation can look like a violation, such as missing money or diverged
-        // replicas. So give the last operation time to finish, and check again.
-        if verdict.is_violated() && world.prolong(time_to_end(case)) {
-            digest = Some(world.digest());
-            world.run();
-            (verdict, samples) = judge(&world);
-        }
-        if let Some(monitor) = monitor.filter(|_| verdict.holds()) {
-            samples.extend(monitor.end(world.now()));
-        }
-        (verdict, samples)
+        step_and_check(scenario, &mut world, case, &watch, live.as_deref_mut(), &mut digest)
     });
     let (verdict, samples) = judged.unwrap_or_else(|panic| {
         world.trace_panic();
@@ -185,6 +136,7 @@ fn run<S: Scenario>(
     if let Some(live) = &mut live {
         live.decisions = world.decisions();
     }
+
     let run = Run { case, scene: &world };
     let outcome = Outcome {
         verdict,
@@ -211,6 +163,89 @@ fn run<S: Scenario>(
         },
     };
     (outcome, record)
+}
+
+/// Steps `world` to its end or to a broken invariant. Returns the verdict and the measurements.
+fn step_and_check<S: Scenario>(
+    scenario: &S,
+    world: &mut World<S::Node>,
+    case: &CaseFor<S>,
+    watch: &Watch<'_>,
+    mut live: Option<&mut Live>,
+    digest_at_end: &mut Option<u64>,
+) -> (Verdict, Vec<Sample>) {
+    let mut invariant = scenario.invariant();
+    let mut look = watch.look.map(StateRecorder::new);
+    let mut monitor = watch.monitor.then(Monitor::default);
+
+    loop {
+        // A scheduler acts before each step, and may offer to end the run early.
+        while let Some(live) = &mut live
+            && let Some(now) = live.scheduler.act(world)
+        {
+            if has_settled(scenario, world, case, now) {
+                live.settled_at = Some(now);
+                return (Verdict::Holds, Vec::new());
+            }
+        }
+        if !world.step() {
+            break;
+        }
+
+        if let Some(look) = &mut look {
+            look.step(&*world, &|node| scenario.shown(node));
+        }
+        if let Some(monitor) = monitor.as_mut().filter(|monitor| monitor.is_due(world.now())) {
+            monitor.poll(world.now(), scenario.pending(&*world));
+        }
+        if let Some(turn) = watch.turn
+            && world.steps() == turn.after
+        {
+            world.diverge(turn.seed, &turn.links, &turn.faults);
+        }
+        if let Verdict::Violated(anomaly) = invariant(&*world)
+            && watch.ignored_checker != Some(&*anomaly.checker)
+        {
+            return (Verdict::Violated(anomaly), Vec::new());
+        }
+    }
+
+    let scheduled = live.is_some().then(|| scheduled_case(world, case));
+    let case = scheduled.as_ref().unwrap_or(case);
+    let (mut verdict, mut samples) = check_end(scenario, world, case, watch);
+    // An unfinished operation can look like a violation, such as missing money or diverged
+    // replicas. So give the last operation time to finish, and check again.
+    if verdict.is_violated() && world.prolong(time_to_end(case)) {
+        *digest_at_end = Some(world.digest());
+        world.run();
+        (verdict, samples) = check_end(scenario, world, case, watch);
+    }
+
+    if verdict.holds()
+        && let Some(monitor) = monitor
+    {
+        samples.extend(monitor.end(world.now()));
+    }
+    (verdict, samples)
+}
+
+/// Runs the scenario's final checks on a world that has ended.
+fn check_end<S: Scenario>(
+    scenario: &S,
+    world: &World<S::Node>,
+    case: &CaseFor<S>,
+    watch: &Watch<'_>,
+) -> (Verdict, Vec<Sample>) {
+    // A run that reaches the step limit without a livelock is only unfinished, so its final state
+    // proves nothing.
+    if world.end() == End::Steps && !world.is_livelocked() {
+        return (too_long(world.steps(), world.now()), Vec::new());
+    }
+
+    let run = Run { case, scene: world };
+    conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
+        watch.filter(verdict)
+    })
 }
 
 /// Returns `case` with the scheduler's decisions so far applied to it.

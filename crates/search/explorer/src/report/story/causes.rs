@@ -1,6 +1,6 @@
 //! Ties a protocol's lines to their causes, so that hiding lines does not hide why a node acted.
 //!
-//! A story names the input that caused each write. The heap engine traces a message when it
+//! A trace names the input that caused each write. The heap engine traces a message when it
 //! arrives, not when it is handled, so it tags each write with the number of inputs that still
 //! wait.
 
@@ -84,7 +84,10 @@ pub(super) fn name_causes(
     for position in 0..rows.len() {
         let (above, rest) = rows.split_at_mut(position);
         let Ok(write) = &mut rest[0] else { continue };
-        let Some(&cause) = write.verb.and(causes.get(&write.event)) else { continue };
+        if write.verb.is_none() {
+            continue;
+        }
+        let Some(&cause) = causes.get(&write.event) else { continue };
 
         let nearby = above.iter().rev().take(NEARBY_ROWS).flatten();
         let is_shown = nearby.filter(|line| line.kind(events).is_some()).any(|line| {
@@ -145,7 +148,9 @@ pub(super) fn keep_around_faults(lines: &mut [Line], events: &[TraceEvent]) {
         let (before, after) = lines.split_at_mut(fault);
         let before = before.iter_mut().rev().filter(is_context).take(BEFORE_FAULT);
         let after = after.iter_mut().filter(is_context).take(AFTER_FAULT);
-        before.chain(after).for_each(|line| line.rank = Rank::Written);
+        for line in before.chain(after) {
+            line.rank = Rank::Written;
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Hides the least important lines of a long story, and summarizes them.
+//! Hides the least important lines of a long trace, and summarizes them.
 //!
 //! Lines are kept by their [`Rank`], and among equals the later ones, which are closer to the
 //! failure. A *gap* is a stretch of hidden lines. A *row* is a kept line (`Ok`) or a summary of
@@ -11,20 +11,20 @@ use std::ops::Range;
 
 /// The maximum number of names in a summary.
 const MAX_NAMES: usize = 4;
-/// The factor by which a story may exceed its limit in order to show every disk write.
+/// The factor by which a trace may exceed its limit in order to show every disk write.
 const MAX_GROWTH: usize = 3;
 
-/// Where a story mentions its hidden lines.
+/// Where a trace mentions its hidden lines.
 #[derive(Clone, Copy)]
 enum Summary {
     /// In place of each gap. This is preferred, because it shows when they happened.
     PerGap,
-    /// Once, at the top. A crowded story has heartbeats or other messages between any two important
+    /// Once, at the top. A crowded trace has heartbeats or other messages between any two important
     /// lines, so a summary for each gap would fill half of it.
     AtTop,
 }
 
-/// Shortens a story to about `most` rows. It counts as crowded if it is too long and its scenario
+/// Shortens a trace to about `most` rows. It counts as crowded if it is too long and its scenario
 /// declares `noise`, or if summaries of its gaps would displace a disk write.
 pub fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) -> Vec<Row> {
     let essential = count_essential(&lines);
@@ -32,13 +32,13 @@ pub fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) 
     if noise.is_empty() || lines.len() <= most {
         let rows = fold(&lines, most, Summary::PerGap);
         let hides_no_write = count_essential(rows.iter().flatten()) == essential;
-        // If the vital lines fill the story by themselves, fewer summaries would save no write.
+        // If the vital lines fill the trace by themselves, fewer summaries would save no write.
         if hides_no_write || count_up_to(&lines, Rank::Vital) >= most {
             return rows;
         }
     }
 
-    // A crowded story shows no minor lines. Set them aside, so that they prevent no merge.
+    // A crowded trace shows no minor lines. Set them aside, so that they prevent no merge.
     let (mut major, minor): (Vec<_>, Vec<_>) =
         lines.into_iter().partition(|line| line.rank < Rank::Minor);
     // Merging writes into one line hides when each happened, so it is a last resort.

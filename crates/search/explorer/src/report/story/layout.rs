@@ -1,4 +1,6 @@
-//! Lays a story out: in a column for each machine, or as a list that names each line's machine.
+//! Lays a trace out: in a column for each machine, or as a list that names each line's machine.
+//!
+//! A [`Row`] is a line (`Ok`) or a summary of hidden lines (`Err`). Widths count characters.
 
 use super::legend::mentions;
 use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
@@ -10,6 +12,14 @@ use world::{EventKind, TraceEvent};
 /// The width of a line without its time.
 const TEXT_WIDTH: usize = LINE_WIDTH - TIME_WIDTH;
 
+/// The width to which a time is padded, in columns and in a list.
+const COLUMNS_TIME_WIDTH: usize = 8;
+const LIST_TIME_WIDTH: usize = 9;
+
+/// The bounds of the distance between two columns. A longer line runs into the next column.
+const MIN_COLUMN_WIDTH: usize = 8;
+const MAX_COLUMN_WIDTH: usize = 18;
+
 /// The maximum number of log lines between the rows.
 pub const MAX_LOGS: usize = 500;
 
@@ -18,7 +28,7 @@ pub fn log_events(events: &[TraceEvent]) -> Vec<usize> {
     (0..events.len()).filter(|index| events[*index].is_log()).collect()
 }
 
-/// The chosen rows of a story.
+/// The chosen rows of a trace.
 pub struct Layout<'a> {
     /// The rows, in order.
     pub rows: &'a [Row],
@@ -57,7 +67,7 @@ impl Layout<'_> {
             && self.machine_lines().all(|line| columns.fits(line))
     }
 
-    /// Returns the story in columns, unless they would cut off a message, a write or a claim.
+    /// Returns the trace in columns, unless they would cut off a message, a write or an invariant.
     pub fn with_whole_messages(&self) -> Vec<String> {
         let is_cut = |line: &Line| {
             let event = &self.events[line.event];
@@ -70,7 +80,7 @@ impl Layout<'_> {
         if self.machine_lines().any(is_cut) { self.as_list(LINE_WIDTH) } else { self.in_columns() }
     }
 
-    /// Returns the story in columns. A line that does not fit is right-aligned, after its machine's
+    /// Returns the trace in columns. A line that does not fit is right-aligned, after its machine's
     /// name.
     pub(super) fn in_columns(&self) -> Vec<String> {
         let columns = self.columns();
@@ -80,7 +90,7 @@ impl Layout<'_> {
         header.extend(columns.nodes.iter().map(|node| format!("{:width$}", self.title(*node))));
 
         let mut story = vec![header.trim_end().to_owned()];
-        story.extend(self.format_rows(8, &|time, line| {
+        story.extend(self.format_rows(COLUMNS_TIME_WIDTH, &|time, line| {
             let start = format!("{:TIME_WIDTH$}", format!("{time} "));
             let text = if self.is_heal(line) {
                 format!("{time} ── {}", line.text)
@@ -95,13 +105,13 @@ impl Layout<'_> {
         story
     }
 
-    /// Returns the story as a list, whose lines are wrapped at `line_width`.
+    /// Returns the trace as a list, whose lines are wrapped at `line_width`.
     pub fn as_list(&self, line_width: usize) -> Vec<String> {
         let name = |line: &Line| if self.is_heal(line) { "" } else { self.name(line.node) };
         let lengths = self.rows.iter().flatten().map(|line| name(line).chars().count());
         let width = lengths.max().unwrap_or(0);
 
-        self.format_rows(9, &|time, line| {
+        self.format_rows(LIST_TIME_WIDTH, &|time, line| {
             let start = format!("{time}   {:width$}  ", name(line));
             // A message can hold a whole log, which must not fill the screen.
             let text = clip(&line.text, line_width.saturating_mul(2));
@@ -156,7 +166,7 @@ impl Layout<'_> {
         nodes.sort_dyn_by_key(|node| (*node < servers, *node));
         nodes.dedup();
 
-        let width = (TEXT_WIDTH / nodes.len().max(1)).clamp(8, 18);
+        let width = (TEXT_WIDTH / nodes.len().max(1)).clamp(MIN_COLUMN_WIDTH, MAX_COLUMN_WIDTH);
         Columns { nodes, width }
     }
 
@@ -216,7 +226,7 @@ mod tests {
     use super::*;
     use node::NodeId;
 
-    /// Returns the story in which two machines each write a record.
+    /// Returns the trace in which two machines each write a record.
     fn story(first_name: &str, second_record: &str) -> Vec<String> {
         let write = |node, text| TraceEvent::new(0, NodeId(node), EventKind::Persist, text);
         let events = vec![write(0, "A"), write(1, second_record)];

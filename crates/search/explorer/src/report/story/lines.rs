@@ -3,6 +3,10 @@
 //! A [`Narrator`] has the rules that hold for every subject: operations, writes, faults and
 //! repetitions. Its caller walks through the events, and words those that are specific to its
 //! subject. `protocol` does that for the effects of a `Node`.
+//!
+//! A line's [`Rank`] decides how early it is hidden, and a smaller rank is more important. *Noise*
+//! is the messages that a scenario declares unimportant. The *heal* is the end of all faults. Times
+//! are virtual nanoseconds.
 
 use super::model::{Line, Rank};
 use crate::run::outcome::Record;
@@ -126,6 +130,8 @@ impl<'a> Narrator<'a> {
         self.push(self.index, event, rank, text);
     }
 
+    /// Appends a line. A repetitive one becomes a `Repeat`, unless it matters as much as a write
+    /// and is no mark.
     fn push(&mut self, index: usize, event: &TraceEvent, mut rank: Rank, text: String) {
         let about = about(event).to_owned();
         let count = self.counts.entry((event.node, text.clone())).or_default();
@@ -242,6 +248,7 @@ impl<'a> Narrator<'a> {
         operation: &str,
         target: Option<NodeId>,
     ) -> String {
+        // The incarnations of servers count from 1.
         let is_client = event.incarnation == 0;
         match target.map(|target| self.name(target)) {
             Some(target) if is_client && !operation.ends_with(&format!(" at {target}")) => {
@@ -251,12 +258,15 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the line of an operation's start. Those of `faults` that hit its call get their lines
-    /// when they are due, so they must have no events.
+    /// Adds the line of an operation's start. Each client fault in `faults` that hits its call
+    /// gets a line when it is due. Pass only faults that have no events of their own.
     pub fn start_operation(&mut self, event: &'a TraceEvent, text: String, faults: &[&'a Fault]) {
         self.add_operation(event, text);
 
-        let Some(Origin::Call(call)) = event.origin.filter(|_| !self.is_healed) else { return };
+        if self.is_healed {
+            return;
+        }
+        let Some(Origin::Call(call)) = event.origin else { return };
         for Fault { kind, .. } in faults.iter().filter(|fault| fault.place == Place::Call(call)) {
             if let Kind::Retry { after }
             | Kind::DuplicateRequest { after }

@@ -1,4 +1,4 @@
-//! What the stages of a story pass to each other: its ranked lines and its widths.
+//! What the stages of a trace pass to each other: its ranked lines and its widths.
 
 use world::{EventKind, TraceEvent};
 
@@ -31,7 +31,7 @@ pub enum Rank {
     Repeat,
 }
 
-/// A line of the story, before layout.
+/// A line of the trace, before layout.
 #[derive(Clone)]
 pub struct Line {
     /// The index of the event that it starts with.

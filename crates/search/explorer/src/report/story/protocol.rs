@@ -1,4 +1,4 @@
-//! Words the events of a protocol's run, whose texts are the `Debug` texts of its types.
+//! Describes the events of a protocol's run, whose texts are the `Debug` texts of its types.
 //!
 //! A message has its line where it is sent. Its arrival gets another only if something unusual has
 //! happened to it. A fault on a single message has no event, so it is looked up by the message's
@@ -78,6 +78,7 @@ fn first_targets(events: &[TraceEvent]) -> FxHashMap<Origin, NodeId> {
 
 /// A fault that has been injected.
 struct Injection<'a> {
+    /// When it was injected, in virtual nanoseconds.
     at: u64,
     kind: &'a Kind,
     /// Whether a line already shows a delay that it has caused.
@@ -105,6 +106,7 @@ impl Injection<'_> {
     }
 }
 
+/// The state of one pass over a protocol's events.
 struct ProtocolLines<'a> {
     narrator: Narrator<'a>,
     faults: Vec<&'a Fault>,
@@ -163,7 +165,8 @@ impl<'a> ProtocolLines<'a> {
         let mut text = self.narrator.invocation(event, operation, target);
 
         // Messages and verdicts refer to a client's operation by its number.
-        if let Some(Origin::Call(call)) = event.origin.filter(|_| event.incarnation == 0) {
+        let is_client = event.incarnation == 0;
+        if is_client && let Some(Origin::Call(call)) = event.origin {
             text += &format!(" (call {call})");
         }
         self.narrator.start_operation(event, text, &self.faults);
@@ -183,8 +186,13 @@ impl<'a> ProtocolLines<'a> {
 
     /// Adds a line for an arrival, if the message was hit by a fault, repeated or delayed.
     fn add_arrival(&mut self, event: &TraceEvent, text: &str) {
-        let call = event.origin.filter(|_| event.what == EventKind::Request);
-        let repeated_call = call.filter(|call| !self.requests.insert((*call, event.node)));
+        let mut repeated_call = None;
+        if event.what == EventKind::Request
+            && let Some(call) = event.origin
+            && !self.requests.insert((call, event.node))
+        {
+            repeated_call = Some(call);
+        }
 
         if let Some(kind) = self.count_arrival(event) {
             let text = format!("FAULT {}: {text}", self.narrator.describe(kind));

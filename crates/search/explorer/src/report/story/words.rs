@@ -1,11 +1,11 @@
-//! Formats the small parts of stories and reports, such as titles, counts and times.
+//! Formats the small parts of traces and reports, such as titles, counts and times.
 
 use super::model::LINE_WIDTH;
 use super::terse::terse;
 use world::TraceEvent;
 use world::parts::Tag;
 
-// A line of a trace must fit its column, including the mark of a cut.
+// A line of a trace must fit its column, including the mark that shows it was clipped.
 pub use history::clip::fit as clip;
 
 /// Returns whether a run has a node that is a program.
@@ -13,7 +13,7 @@ pub fn has_programs(events: &[TraceEvent]) -> bool {
     events.iter().any(|event| event.tag() == Some(Tag::Program))
 }
 
-/// Formats an operation of a run as its story does.
+/// Formats an operation of a run as its trace does.
 pub(crate) fn operation(events: &[TraceEvent], text: &str) -> String {
     if has_programs(events) { clip(text, LINE_WIDTH) } else { terse(text) }
 }
@@ -51,18 +51,21 @@ pub fn plural(n: usize, word: &str) -> String {
     format!("{n} {word}{}", if n == 1 { "" } else { "s" })
 }
 
-/// Formats a virtual time given in nanoseconds.
+/// Formats a virtual time given in nanoseconds. A later time gets less precision, so that it still
+/// fits its column: `1.5 ms`, `12345 ms`, `20 s` and `123.456 s`.
 #[doc(hidden)]
 pub fn time(nanos: u64) -> String {
-    match nanos / 1000 {
-        micros if micros >= 10_000_000 && micros % 1_000_000 == 0 => {
-            format!("{} s", micros / 1_000_000)
-        }
-        micros if micros >= 100_000_000 => {
-            format!("{}.{:03} s", micros / 1_000_000, micros / 1000 % 1000)
-        }
-        micros if micros >= 10_000_000 => format!("{} ms", micros / 1000),
-        micros if micros % 1000 == 0 => format!("{} ms", micros / 1000),
-        micros => format!("{}.{} ms", micros / 1000, micros % 1000 / 100),
+    let micros = nanos / 1000;
+    let millis = micros / 1000;
+    let seconds = millis / 1000;
+
+    if seconds >= 10 && micros.is_multiple_of(1_000_000) {
+        format!("{seconds} s")
+    } else if seconds >= 100 {
+        format!("{seconds}.{:03} s", millis % 1000)
+    } else if seconds >= 10 || micros.is_multiple_of(1000) {
+        format!("{millis} ms")
+    } else {
+        format!("{millis}.{} ms", micros % 1000 / 100)
     }
 }

@@ -1,4 +1,7 @@
 //! The scheduler's decisions about calls: when each starts, from which client and to which node.
+//!
+//! A *probe* is a call that is reserved for after the heal, to observe the final state. All `u64`
+//! times are virtual nanoseconds.
 
 use super::{Scheduler, odds};
 use crate::case::erased::AnyCase;
@@ -80,7 +83,9 @@ impl Scheduler {
             return false;
         }
 
-        let focus = self.focus.filter(|_| self.chance(odds::CALL_FOCUS));
+        // Without a target, prefer the node that had the last fault, and then the likely leader.
+        let prefers_focus = self.focus.is_some() && self.chance(odds::CALL_FOCUS);
+        let focus = if prefers_focus { self.focus } else { None };
         let hub = self.chance(self.style.to_leader).then_some(self.hub);
         let target = target.or(focus).or(hub);
 
@@ -115,7 +120,11 @@ impl Scheduler {
         let is_needed = self.allowed.has(FaultKind::ClientCrash)
             && self.calls.has_more()
             && (idle == 0 || idle <= self.reserve() && self.is_quiet);
-        let Some(oldest) = self.calls.open(run).next().filter(|_| is_needed) else { return false };
+        if !is_needed {
+            return false;
+        }
+
+        let Some(oldest) = self.calls.open(run).next() else { return false };
         run.disturb(oldest, |after| Kind::ClientCrash { after }, at);
         true
     }

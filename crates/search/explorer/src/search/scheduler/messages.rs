@@ -1,5 +1,9 @@
 //! The scheduler's decisions about messages: which are held, lost or duplicated, and when the held
 //! ones arrive.
+//!
+//! A *held* message is taken out of the network until the scheduler *releases* it. To *omit* a
+//! message is to hold or lose it. An *original* is a held message that is no duplicate. All `u64`
+//! times are virtual nanoseconds.
 
 use super::Scheduler;
 use super::nodes::Selection;
@@ -26,6 +30,7 @@ enum Cause {
     Duplicate,
 }
 
+/// A message that waits for its release.
 #[derive(Clone, Copy)]
 struct Held {
     handle: usize,
@@ -100,6 +105,7 @@ impl Messages {
                 self.is_stream && held.link() == last.link() && held.handle < last.handle;
             let is_due = is_ahead || held.handle == last.handle;
             if is_due {
+                // Keep the order of releases, but never exceed the longest delay.
                 let at = at.max(self.released_at + 1).min(held.since + self.longest);
                 self.released_at = self.released_at.max(run.release(held.handle, at));
             }
@@ -107,7 +113,7 @@ impl Messages {
         });
     }
 
-    /// Delivers the matching messages, oldest first. Returns whether there were any.
+    /// Delivers the `wanted` messages, oldest first. Returns whether there were any.
     fn release_all(
         &mut self,
         wanted: impl Fn(&Held) -> bool,

@@ -12,6 +12,8 @@
 //!
 //! `style` draws a run's parameters, and `odds` has those that never vary. `messages`, `nodes` and
 //! `calls` each implement the decisions of one kind, and this file decides when they are made.
+//!
+//! All `u64` times in these modules are virtual nanoseconds.
 
 mod calls;
 mod messages;
@@ -105,12 +107,15 @@ pub(super) struct Scheduler {
     focus: Option<NodeId>,
     /// The number of moves that remain once no more calls may start.
     final_moves: u32,
+    /// The time of the heal, at which all faults end, once it is decided.
     healed_at: Option<u64>,
     /// How long the healed cluster runs before it is next checked.
     settle: u64,
 }
 
 impl Schedule for Scheduler {
+    /// Makes every decision that is due before the next event. Returns the current time if the
+    /// healed cluster has settled, so that the run may end there.
     fn act(&mut self, run: &mut dyn Control) -> Option<u64> {
         while let Some(activity) = run.activity() {
             self.react(activity, run);

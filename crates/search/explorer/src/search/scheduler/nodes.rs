@@ -1,5 +1,11 @@
 //! The scheduler's decisions about nodes: restarts and outages. An outage makes a node unavailable,
 //! usually until the next outage starts.
+//!
+//! A *notable step* of a node writes to disk, answers a call, or is of a new kind. A *move* is an
+//! action that the scheduler takes when such steps stop (see the [parent module](super)). The *hub*
+//! is the likely leader, and a leader's *term* lasts until its outage. *Visitors* are calls to a
+//! node that has just been isolated. `is_pending` is set while the scheduler awaits an answer or a
+//! failover. All `u64` times are virtual nanoseconds.
 
 use super::style::{Method, Outages, Term};
 use super::{Scheduler, odds};
@@ -181,6 +187,7 @@ impl Scheduler {
     /// loss, this is the only way for a broadcast to miss some of its receivers.
     pub(super) fn plan_interruption(&mut self, activity: Activity, run: &mut dyn Control) {
         let Activity { node, is_interrupted, .. } = activity;
+        // If the scenario allows no crashes, the sender is lost for good instead.
         let is_permanent = !self.allowed.has(FaultKind::Crash);
         if is_interrupted {
             self.faults.is_interrupting = false;
@@ -223,7 +230,8 @@ impl Scheduler {
             self.set_due(self.due.max(at + self.times.hops(odds::IDLE_HOPS)));
         }
 
-        if self.faults.doomed.take_if(|doomed| doomed.contains(node, now)).is_some() {
+        if self.faults.doomed.is_some_and(|doomed| doomed.contains(node, now)) {
+            self.faults.doomed = None;
             // The node first finishes its sync and sends its reply.
             let replied_at = now + self.times.sync + 1;
             self.restart(node, (replied_at + 1).min(self.times.last_move), run);
@@ -236,6 +244,7 @@ impl Scheduler {
         if self.messages.awaits(node) {
             restart = restart.times(odds::AWAITED_RESTART_FACTOR);
         }
+        // The node has told others about a write that it can still lose.
         let is_exposed = (sends > 0 || answers) && self.times.sync == 0 && run.is_dirty(node);
         if is_exposed {
             restart = restart.times(odds::EXPOSED_RESTART_FACTOR);
@@ -278,16 +287,23 @@ impl Scheduler {
             }
         };
 
-        let is_over = |term: &mut Term| match term {
-            Term::Start | Term::Steps(0) => true,
-            Term::Idle => false,
-            Term::Answer => answers,
-            Term::Steps(left) => {
+        if !counts {
+            return false;
+        }
+
+        let is_over = match &mut self.faults.term {
+            Some(Term::Start | Term::Steps(0)) => true,
+            None | Some(Term::Idle) => false,
+            Some(Term::Answer) => answers,
+            Some(Term::Steps(left)) => {
                 *left -= 1;
                 false
             }
         };
-        counts && self.faults.term.take_if(is_over).is_some()
+        if is_over {
+            self.faults.term = None;
+        }
+        is_over
     }
 
     /// Handles outages while the cluster is idle. Starts an outage that was planned for this
@@ -334,7 +350,7 @@ impl Scheduler {
 
     /// Picks the node for a fault in an idle cluster. The node that acted last and the likely
     /// leader have the newest state, but a bug may need any other.
-    fn victim(&mut self) -> NodeId {
+    fn pick_victim(&mut self) -> NodeId {
         let any = NodeId(self.rng.below(self.nodes.into()) as u16);
         self.pick(&[any, any, self.last_active, self.last_active, self.hub])
     }
@@ -349,11 +365,12 @@ impl Scheduler {
         let node = match awaited {
             _ if !dirty.is_empty() && self.chance(odds::RESTART_DIRTY) => self.pick(&dirty),
             Some(node) if self.chance(odds::RESTART_AWAITED) => node,
-            _ => self.victim(),
+            _ => self.pick_victim(),
         };
         self.restart(node, at, run);
     }
 
+    /// Restarts a node at once, with the most suitable kind of fault that the scenario allows.
     fn restart(&mut self, node: NodeId, at: u64, run: &mut dyn Control) {
         if !self.faults.has_more() || !run.is_up(node) {
             return;
@@ -402,7 +419,7 @@ impl Scheduler {
         if self.faults.has_outage() && self.chance(odds::END_OUTAGE) {
             return self.end_outage(at, run);
         }
-        let node = self.victim();
+        let node = self.pick_victim();
         self.start_outage(node, at, run);
     }
 

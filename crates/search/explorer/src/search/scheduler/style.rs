@@ -4,6 +4,9 @@
 //! therefore draws one theme, which turns most faults off (swarm testing), and then draws its
 //! parameters from that theme's lists. A value that a list repeats is that much more likely. Like
 //! those in `odds`, the values are tuned.
+//!
+//! The [parent module](super) defines *steps*, *moves* and *idle*. A *held* message is kept back
+//! until the scheduler *releases* it.
 
 use super::odds::{
     ALWAYS, FIVE_IN_8, HALF, NEVER, ONE_IN_4, ONE_IN_8, ONE_IN_16, ONE_IN_32, ONE_IN_64, Odds,

@@ -9,7 +9,7 @@ use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
 use crate::search::space::Space;
 use crate::search::workload::Pool;
-use crate::search::{Search, scheduled};
+use crate::search::{Search, Tried, scheduled};
 use checkers::Verdict;
 use history::Outcome;
 use node::{Cx, Map, Node, NodeId, RequestId, Set};
@@ -221,7 +221,7 @@ fn a_seed_identifies_a_scheduled_case() {
     let narrow = CaseOptions::default();
     let mut search = Search::new(&scenario, &narrow);
     for seed in (120..140).map(|index| scheduled_seed(1, index)) {
-        let (case, outcome, _) = search.run(seed, false, &|_| false);
+        let Tried { case, judged: outcome, .. } = search.run(seed, false, &|_| false);
         assert_eq!(case.seed, seed);
 
         let again = erase::<Paxos>(&case_of_seed(&scenario, seed, &narrow));
