@@ -1,7 +1,13 @@
 //! Makes calls, and learns from their results which nodes serve clients.
+//!
+//! The scheduler cannot see who leads, so it guesses. The *responder* is the node that has answered
+//! last, and the *refusers* have failed a call since then. If some nodes refuse what another
+//! accepts, the cluster seems to have a leader. A *heartbeat* is a send that nothing has prompted,
+//! which usually comes from that leader. A *sample* is an earlier update, which shows how long one
+//! takes.
 
 use super::sample::Sample;
-use super::{MILLISECOND, Scheduler, odds};
+use super::{MILLISECOND, Scheduler, UNLIMITED, odds};
 use crate::execution::state::State;
 use crate::execution::state::clients::CallEnd;
 use crate::execution::state::trace::Transfer;
@@ -28,11 +34,13 @@ pub(super) struct AddedCall {
 }
 
 impl Scheduler {
+    /// Returns whether a client's latest call has ended.
     pub(super) fn is_free(&self, state: &State, client: usize) -> bool {
         self.latest[client].is_none_or(|call| state.clients.queues.has_ended(call))
     }
 
-    /// Returns how long an update usually takes.
+    /// Returns how long an update usually takes. Without a sample, it assumes four round trips and
+    /// four syncs.
     pub(super) fn usual_time(&self) -> u64 {
         self.sample.map_or(8 * self.latency + 4 * self.sync, |sample| sample.took)
     }
@@ -43,6 +51,8 @@ impl Scheduler {
         if self.calls_left == 0 {
             return None;
         }
+
+        // Prefer the clients that reach the node, among those that may still get a call.
         let reaches = |state: &State, client: usize| {
             let client = state.topology.client(client as u16);
             state.is_connected(client, to) && state.is_connected(to, client)
@@ -52,7 +62,9 @@ impl Scheduler {
         if clients.iter().any(|client| reaches(&self.shared.state(), *client)) {
             clients.retain(|client| reaches(&self.shared.state(), *client));
         }
-        // A tour's visitor may be on both sides, where it would hide that the node is cut off.
+
+        // A tour's visitor may reach both sides of a partition. Keep it for calls to the side that
+        // is cut off.
         let cuts = || self.outages.iter().filter(|outage| outage.is(FaultKind::Cut));
         let is_far = cuts().count() > 0 && cuts().all(|cut| !cut.nodes.contains(&to));
         if self.tour.is_some() && is_far && clients.len() > 1 {
@@ -60,7 +72,7 @@ impl Scheduler {
         }
 
         let is_any_free = |state: &State| clients.iter().any(|client| self.is_free(state, *client));
-        self.until(u64::MAX / 2, is_any_free).await;
+        self.until(UNLIMITED, is_any_free).await;
         clients.retain(|client| self.is_free(&self.shared.state(), *client));
         // Session guarantees show only in the calls of one client.
         let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.client_kind.is_program();
@@ -108,6 +120,7 @@ impl Scheduler {
         }
     }
 
+    /// Adds a call to the case, for a moment later. Returns `None` if no operation is left.
     async fn add_call(&mut self, role: Role, client: usize, to: NodeId) -> Option<AddedCall> {
         let index = self.take_operation(role)?;
         let op = self.draft.ops[index].clone();
@@ -120,6 +133,7 @@ impl Scheduler {
             state.plan_call(call);
             AddedCall { id, client: state.topology.client(client as u16), to, role, at: nanos(at) }
         };
+
         let call = self.decide(add).await;
         self.latest[client] = Some(call.id);
         self.calls_left -= 1;
@@ -131,18 +145,20 @@ impl Scheduler {
     pub(super) async fn await_answer(&mut self, call: AddedCall) -> bool {
         let patience = match self.sample {
             Some(sample) => 4 * sample.took + 8 * self.latency + 100 * MILLISECOND,
-            None => u64::MAX / 2,
+            None => UNLIMITED,
         };
         self.until(patience, |state| state.clients.queues.has_ended(call.id)).await;
         let end = self.shared.state().clients.queues.end_of(call.id);
         let Some(CallEnd { at: ended_at, is_answered: true }) = end else {
-            // A node that is not out refuses at once, although another answers.
+            // A node that is up has failed the call, although another answers. So it seems to be a
+            // follower.
             let is_refusal = end.is_some() && self.available().contains(&call.to);
             self.has_leader |= is_refusal && self.responder.is_some_and(|node| node != call.to);
             self.refusers.insert(call.to);
             self.responder.take_if(|node| *node == call.to);
             return false;
         };
+
         self.refusers.clear();
         self.responder = Some(call.to);
         if call.role == Role::Update {
@@ -151,6 +167,7 @@ impl Scheduler {
         true
     }
 
+    /// Makes a call and waits for it. Returns whether it was answered.
     pub(super) async fn ask(&mut self, role: Role, to: NodeId) -> bool {
         match self.call(role, to).await {
             Some(call) => self.await_answer(call).await,
@@ -166,9 +183,11 @@ impl Scheduler {
         {
             return responder;
         }
+
         if nodes.iter().any(|node| !self.refusers.contains(node)) {
             nodes.retain(|node| !self.refusers.contains(node));
         }
+
         let leader =
             self.heartbeats(&self.shared.state()).pop().filter(|node| nodes.contains(node));
         leader.or_else(|| self.pick(&nodes)).unwrap_or(self.servers[0])
@@ -182,9 +201,12 @@ impl Scheduler {
             self.await_leader().await;
             let to = self.server();
             if self.ask(role, to).await {
+                // One node has answered right after another has failed, as a leader would.
                 self.has_leader |= has_just_failed;
                 return true;
             }
+
+            // Go straight on if some server has not been tried.
             has_just_failed =
                 self.available_servers().iter().any(|node| !self.refusers.contains(node));
             if !has_just_failed {
@@ -214,19 +236,24 @@ impl Scheduler {
             let senders = self.heartbeats(&self.shared.state());
             self.has_heartbeats |= senders.len() > 2;
             match senders[..] {
+                // The last two heartbeats are from the same node, so it leads.
                 [.., one, two] if one == two && !self.refusers.contains(&two) => {
                     self.responder = Some(two);
                     return;
                 }
+                // Waiting is useless without heartbeats, or without a majority to elect a leader.
                 _ if !self.has_heartbeats || self.available().len() <= self.nodes.len() / 2 => {
                     return;
                 }
+                // The node that has answered last still seems to lead.
                 _ if self.responder.is_some_and(|responder| senders.last() == Some(&responder)) => {
                     return;
                 }
                 _ => self.sleep(STEP).await,
             }
             left = left.saturating_sub(STEP);
+
+            // A node that has refused may have been elected since, so forget that now and then.
             if left % HEARTBEAT_WINDOW < STEP {
                 self.refusers.clear();
             }
@@ -245,6 +272,7 @@ impl Scheduler {
                 .map(|transfer| (transfer.address.from, transfer.address.to));
             links.any(|(from, to)| nodes.contains(&from) && nodes.contains(&to))
         };
+
         // Nodes that have served a call without talking to each other have no leader.
         let is_link = |transfer: &Transfer| {
             self.nodes.contains(&transfer.address.from) && self.nodes.contains(&transfer.address.to)
@@ -255,9 +283,15 @@ impl Scheduler {
             (false, None) => self.style.patience.min(1000) * MILLISECOND,
             (false, Some(_)) => 0,
         };
-        while nodes.len() > 1 && left > 0 && !self.until(STEP.max(left / 8), have_talked).await {
-            left = left.saturating_sub(STEP.max(left / 8));
+        while nodes.len() > 1 && left > 0 {
+            let step = STEP.max(left / 8);
+            if self.until(step, have_talked).await {
+                break;
+            }
+            left = left.saturating_sub(step);
         }
+
+        // Allow for the round trips and the syncs of a vote.
         self.sleep(STEP + 12 * self.latency + 6 * self.sync).await;
     }
 }
@@ -266,7 +300,9 @@ impl Scheduler {
 /// other nodes that follows no receive. A node may need two syncs to react to a receive.
 pub(super) fn heartbeats(transfers: &[Transfer], nodes: usize, sync: u64, now: u64) -> Vec<NodeId> {
     let since = now.saturating_sub(HEARTBEAT_WINDOW);
-    let (mut active_at, mut senders) = (vec![since; nodes], Vec::new());
+    let mut active_at = vec![since; nodes];
+    let mut senders = Vec::new();
+
     for transfer in &transfers[transfers.partition_point(|transfer| transfer.at < since)..] {
         let Address { from, to, .. } = transfer.address;
         let Some(active_at) = active_at.get_mut(from.index()) else { continue };

@@ -28,13 +28,16 @@ const BLIND_WAIT: u64 = 10_000 * MILLISECOND;
 
 impl Scheduler {
     /// Sometimes cuts the leader off from all but the clients, if those choose their own servers.
+    /// Returns `None` if it does not.
     pub(super) async fn depose_blindly(&mut self) -> Option<()> {
         let seed = self.shared.state().input.case()?.seed.0;
         // A search has consecutive seeds, so even a short one has such a case.
         let is_due = seed % odds::BLIND_PARTITION_ONE_IN == 1;
         let has_time = kernel::now() + BLIND_WAIT < self.limit;
-        let victim =
-            self.likely_leader().filter(|_| self.draft.is_blind() && is_due && has_time)?;
+        let victim = self.likely_leader()?;
+        if !(self.draft.is_blind() && is_due && has_time) {
+            return None;
+        }
         if self.shared.state().topology.members(victim).len() < 2
             || !self.can_hit(victim, FaultKind::Cut)
         {
@@ -101,7 +104,8 @@ impl Scheduler {
     async fn burst_round(&mut self, victim: NodeId) {
         let Some(partition) = self.cut_off(victim, self.clients()).await else { return };
 
-        // The election may end before the burst does, so only this call can show that it happened.
+        // A call to another server fails until the election, and `ask_again` repeats it afterwards.
+        // That pair shows the failover, which may be over before the burst is.
         let witness = self.server();
         self.calls_left += 1 + BURST_UPDATES;
         self.call(Role::Update, witness).await;

@@ -1,4 +1,7 @@
-//! The case that the scheduler starts from, and the case that its decisions amount to.
+//! Prepares a random case for the scheduler, and turns its decisions into a case that replays.
+//!
+//! The *draft* has what the scheduler takes from the random case: its operations, its bounds and
+//! its period of faults. A *tour* is a scheduled run that takes each machine out in turn.
 
 use super::{KEY, MILLISECOND, odds};
 use crate::execution::state::State;
@@ -33,7 +36,9 @@ impl Draft {
     ) -> Self {
         let ops = case.calls.drain(..).map(|call| call.op).collect();
         case.faults.retain(is_wrong_clock);
-        // Random delays would mostly make calls time out.
+
+        // Random delays would mostly make calls time out. The inverted key keeps this draw apart
+        // from the scheduler's own.
         if Rng::new(mix(case.seed.0, !KEY)).below(odds::NOISY_NETWORK_ONE_IN) > 0 {
             case.network = case.network.calm();
         }
@@ -103,6 +108,7 @@ impl Draft {
             Call { id, at, client, to, op: *op }
         };
         let mut calls: Vec<_> = case.calls.iter().zip(&decisions.chosen_ops).map(call).collect();
+
         // A client program is told its number of calls, so the case needs all of them. Other
         // clients need one more if a failure has ended the run, or their body would end first.
         let at = case.heal_at.max(Duration::from_nanos(ended_at + MILLISECOND));
@@ -112,6 +118,7 @@ impl Draft {
                 calls.push(Call { id: calls.len() as u32, at, client, to: NodeId(0), op: 0 });
             }
         }
+
         // The run has ended before the first call, but a case needs one.
         if calls.is_empty() {
             calls.push(Call { id: 0, at: case.heal_at, client: 0, to: NodeId(0), op: 0 });
@@ -134,7 +141,8 @@ fn take_aimed_kinds(case: &mut ServiceCase) -> Faults {
 impl Decisions {
     /// Returns the faults that replay a run.
     pub(super) fn faults(&self, case: &ServiceCase, faults: &Adversary) -> Vec<Fault> {
-        // Until the heal, a fault that is still armed may be about to kill the process.
+        // Keep the faults that were injected. Before the heal, also keep those that are still
+        // armed: the run may have ended just as one was about to hit.
         let counts = |(index, _): &(usize, &Fault)| {
             faults.plan.was_injected(*index)
                 || !faults.is_healed() && !self.withdrawn.contains(index)

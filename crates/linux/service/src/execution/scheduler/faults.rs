@@ -1,6 +1,11 @@
 //! Injects faults, and ends them when the round is ready for that.
+//!
+//! The scheduler does not know in advance how long a fault should last. So it adds an *outage* that
+//! lasts until the heal, and later shortens that, in the run and in the case. A *trap* is a restart
+//! that is placed at one of a node's next system calls.
 
 use super::calls::AddedCall;
+use super::sample::Sample;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::State;
 use crate::execution::state::agenda::Due;
@@ -12,6 +17,14 @@ use node::NodeId;
 use std::time::Duration;
 use world::parts::{Act, AnyKind, Cluster as _, ServiceKind, Sides, Syscall, boot_later, nanos};
 use world::{Direction, Edge, EffectPattern, Fault, FaultKind, Kind, Origin, Place};
+
+/// A trap hits one of this many next system calls: of any kind, or of the kind that it waits for.
+const ANY_SYSCALL_REACH: u64 = 8;
+const ONE_SYSCALL_REACH: u64 = 2;
+/// The times for which a message may be held, in milliseconds.
+const HOLDS_MS: [u64; 4] = [200, 600, 1500, 3000];
+/// The pauses that may follow the end of an outage, in milliseconds.
+const PAUSES_MS: [u64; 4] = [3, 3, 30, 300];
 
 /// A fault that makes nodes unavailable until the scheduler ends it.
 #[derive(Clone)]
@@ -39,8 +52,10 @@ impl Outage {
         }
 
         let index = self.index;
-        let since = state.faults.injected_at().get(&index).copied();
-        let Some(since) = since.filter(|_| !state.faults.is_healed()) else { return };
+        let Some(since) = state.faults.injected_at().get(&index).copied() else { return };
+        if state.faults.is_healed() {
+            return;
+        }
         let Some(lasts) = length(state.faults.plan.kind_mut(index)) else { return };
         *lasts = length_until_soon(since);
         let until = since + nanos(*lasts);
@@ -60,7 +75,7 @@ impl Outage {
         }
     }
 
-    /// Does that for a stall of syncs, which is not in the plan.
+    /// Like [`end`](Self::end), for a stall of syncs, which is not in the plan.
     fn end_stall(&self, state: &mut State) {
         let node = self.nodes[0];
         let id = self.index as u32;
@@ -95,12 +110,12 @@ impl Scheduler {
 
     /// Returns the kinds of outages for a node: those of the run's style, or else any.
     pub(super) fn kinds_for(&self, node: NodeId) -> Vec<FaultKind> {
-        let lists = [self.style.kinds.clone(), AIMED_KINDS.iter().collect()];
-        let allowed = |mut kinds: Vec<FaultKind>| {
-            kinds.retain(|kind| self.can_hit(node, *kind));
-            Some(kinds).filter(|kinds| !kinds.is_empty())
-        };
-        lists.into_iter().find_map(allowed).unwrap_or_default()
+        let mut kinds = self.style.kinds.clone();
+        kinds.retain(|kind| self.can_hit(node, *kind));
+        if kinds.is_empty() {
+            kinds.extend(AIMED_KINDS.iter().filter(|kind| self.can_hit(node, *kind)));
+        }
+        kinds
     }
 
     pub(super) fn is_available(&self, state: &State, node: NodeId) -> bool {
@@ -191,8 +206,8 @@ impl Scheduler {
         id
     }
 
-    /// Waits for a fault, for at most `time`. Returns `false` and withdraws the fault if it has not
-    /// been injected by then.
+    /// Waits for a fault for at most `time`, and records its outage. Returns `false` and withdraws
+    /// the fault if it has not been injected by then.
     pub(super) async fn await_fault(&mut self, index: usize, time: u64) -> bool {
         let was_injected = |state: &State| state.faults.plan.was_injected(index);
         if !self.until(time, was_injected).await {
@@ -205,6 +220,7 @@ impl Scheduler {
             // A thread is on its way to the fault's edge, such as the end of a sync.
             self.until(2 * self.sync + MILLISECOND, was_injected).await;
         }
+
         let mut kind = self.shared.state().faults.plan.fault(index).kind.clone();
         let listed = Vec::from_iter(kind.nodes_mut().into_iter().map(|node| *node));
         let mut nodes = Sides::of(&listed).cut_off;
@@ -213,11 +229,15 @@ impl Scheduler {
         true
     }
 
-    /// Sets a trap for a node: it restarts at one of its next system calls after `origin`.
+    /// Sets a trap: the node restarts at one of its next system calls after `origin`. That call's
+    /// kind is one of `calls`, or any if there are none.
     pub(super) async fn add_trap(&mut self, node: NodeId, origin: Origin, calls: &[Syscall]) {
-        let (Some(kind), syscall) = (self.restart(node), self.pick(calls)) else { return };
-        let (effect, reach) =
-            syscall.map_or((EffectPattern::default(), 8), |syscall| (syscall.pattern(), 2));
+        let kind = self.restart(node);
+        let syscall = self.pick(calls);
+        let Some(kind) = kind else { return };
+
+        let effect = syscall.map_or(EffectPattern::default(), |syscall| syscall.pattern());
+        let reach = if syscall.is_some() { ONE_SYSCALL_REACH } else { ANY_SYSCALL_REACH };
         let nth = 1 + self.rng.below(reach) as u32;
         let origin = Some(origin);
         let edge = if self.chance(odds::TRAP_AFTER_SYSCALL) { Edge::After } else { Edge::Before };
@@ -231,23 +251,14 @@ impl Scheduler {
     /// Sometimes delays one of a call's messages past the next failover, and makes its client send
     /// it again or crash.
     pub(super) async fn disturb(&mut self, call: AddedCall) {
-        let sample = self.sample.filter(|_| self.allows(FaultKind::Delay));
-        if let Some(sample) = sample.filter(|_| self.chance(self.style.hold)) {
-            let address = sample.message(&self.shared.state().trace, call.id, &mut self.rng);
-            let by = self.pick(&[200, 600, 1500, 3000]).unwrap_or_default() * MILLISECOND;
-            if let Some(mut address) = address {
-                for end in [&mut address.from, &mut address.to] {
-                    *end = if self.nodes.contains(end) {
-                        swap(*end, sample.to, call.to)
-                    } else {
-                        call.client
-                    };
-                }
-                self.held_until = kernel::now() + by + self.usual_time();
-                self.add(Place::Message(address), Kind::Delay { by: Duration::from_nanos(by) })
-                    .await;
-            }
+        if let Some(sample) = self.sample
+            && self.allows(FaultKind::Delay)
+            && self.chance(self.style.hold)
+        {
+            self.hold_message(call, sample).await;
         }
+
+        // The client may repeat its request during the call, just after it, or after a failover.
         let times =
             [self.usual_time() / 2, 3 * self.usual_time(), 400 * MILLISECOND, 900 * MILLISECOND];
         let after = Duration::from_micros(self.pick(&times).unwrap_or_default() / 1000);
@@ -264,18 +275,34 @@ impl Scheduler {
         }
     }
 
+    /// Delays the message of a call that corresponds to a random one of the sample.
+    async fn hold_message(&mut self, call: AddedCall, sample: Sample) {
+        let address = sample.message(&self.shared.state().trace, call.id, &mut self.rng);
+        let by = self.pick(&HOLDS_MS).unwrap_or_default() * MILLISECOND;
+        let Some(mut address) = address else { return };
+
+        // The sample may have had another client and another server.
+        for end in [&mut address.from, &mut address.to] {
+            *end =
+                if self.nodes.contains(end) { swap(*end, sample.to, call.to) } else { call.client };
+        }
+        self.held_until = kernel::now() + by + self.usual_time();
+        self.add(Place::Message(address), Kind::Delay { by: Duration::from_nanos(by) }).await;
+    }
+
     /// Ends some outages, and waits until their nodes are probably ready.
     pub(super) async fn recover(&mut self, is_due: impl Fn(&Outage) -> bool) {
         let outages: Vec<_> = self.outages.extract_if(.., |outage| is_due(outage)).collect();
         for outage in &outages {
             self.decide(|state| outage.end(state)).await;
         }
+
         let mut time = 0;
         if outages.iter().any(|outage| !outage.keeps_process()) {
             time = self.shared.options().startup_time.map_or(8 * self.sync, nanos);
         }
         if !outages.is_empty() {
-            time += self.pick(&[3, 3, 30, 300]).unwrap_or_default() * MILLISECOND;
+            time += self.pick(&PAUSES_MS).unwrap_or_default() * MILLISECOND;
             self.refusers.clear();
             self.sleep(time).await;
         }

@@ -32,9 +32,14 @@ impl Scheduler {
         });
 
         let leader = self.likely_leader().filter(|leader| members.contains(leader));
-        leader.filter(|_| self.chance(odds::REPLACE_LEADER)).or_else(|| self.pick(&members))
+        if leader.is_some() && self.chance(odds::REPLACE_LEADER) {
+            leader
+        } else {
+            self.pick(&members)
+        }
     }
 
+    /// Lets a member leave, plays a round without it, and lets it join again.
     pub(super) async fn replacement_round(&mut self) {
         let Some(member) = self.pick_member() else { return };
         self.refill_calls();
@@ -46,7 +51,8 @@ impl Scheduler {
             .await;
 
         if has_left(&self.shared.state()) {
-            // A few more updates, and a snapshot may spare a restarted server from replaying it.
+            // Restart another member at once. After a few more updates, a snapshot might spare it
+            // from replaying the removal.
             if self.chance(odds::HIT_AFTER_REMOVAL) {
                 let follows_operator = true;
                 self.hit_other(member, AFTER_REMOVAL, follows_operator).await;
@@ -129,7 +135,9 @@ fn recall_member(state: &mut State) {
         fault.effect = Effect::Replace { away };
     }
 
-    if let Some(left_at) = replacement.left_at.filter(|_| replacement.stage == Stage::Away) {
+    if replacement.stage == Stage::Away
+        && let Some(left_at) = replacement.left_at
+    {
         state.agenda.add(left_at + nanos(away), Due::Rejoin);
     }
 }

@@ -20,6 +20,8 @@
 //! - `faults`: injects and ends faults
 //! - `idle`: calls that race with the end of an idle connection
 //! - `sample`: what the nodes do for an update, and so where to aim
+//!
+//! All times that are plain integers are in nanoseconds of virtual time.
 
 mod admin;
 mod calls;
@@ -62,6 +64,8 @@ const KEY: u64 = u64::from_be_bytes(*b"schedule");
 
 const MICROSECOND: u64 = 1000;
 const MILLISECOND: u64 = 1000 * MICROSECOND;
+/// The length of a wait that has no limit of its own.
+const UNLIMITED: u64 = u64::MAX / 2;
 
 /// A running scheduler. The adversary polls it, so it needs no waker.
 pub(super) type Scheduling = Pin<Box<dyn Future<Output = ()>>>;
@@ -71,6 +75,7 @@ pub(super) fn start(draft: Draft, shared: SharedRun) -> Scheduling {
     Box::pin(async move { Scheduler::new(draft, shared).run().await })
 }
 
+/// The scheduler's budget, and what it has learned about the cluster.
 struct Scheduler {
     shared: SharedRun,
     draft: Draft,
@@ -107,6 +112,7 @@ struct Scheduler {
     refusers: BTreeSet<NodeId>,
     /// Whether some nodes seem to refuse what another accepts, as followers do.
     has_leader: bool,
+    /// Whether the nodes have been seen to send heartbeats.
     has_heartbeats: bool,
     /// The latest update that was answered.
     sample: Option<Sample>,
@@ -125,7 +131,9 @@ impl Scheduler {
         let case = shared.state().input.case().cloned().expect("a scheduled run has a case");
         let mut rng = Rng::new(mix(case.seed.0, KEY));
         let first_read = draft.bounds.first_read.min(draft.ops.len());
-        // Closures are fast, so their campaigns can spend fewer cases on each idea.
+
+        // Closures are fast, so their campaigns have more cases, and can give each idea a smaller
+        // share.
         let relapse_one_in =
             odds::RELAPSE_ONE_IN * if draft.client_kind.is_program() { 1 } else { 2 };
         let nodes = Vec::from_iter((0..case.nodes.len() as u16).map(NodeId));
@@ -134,6 +142,7 @@ impl Scheduler {
             Some(_) => Style::of_tour(&mut rng, draft.bounds.kinds),
             None => Style::draw(&mut rng, draft.bounds.kinds, nodes.len()),
         };
+
         Self {
             style,
             tour: draft.tour.map(|bounds| Tour::new(bounds, &nodes)),
@@ -197,9 +206,12 @@ impl Scheduler {
         let limit = if self.shared.state().faults.is_healed() { u64::MAX } else { self.limit };
         let deadline = kernel::now().saturating_add(time).min(limit);
         self.shared.state().agenda.add(deadline, Due::Wake);
+
         poll_fn(|_| {
             let state = &mut *self.shared.state();
             state.catch_up();
+
+            // Once the last call has ended, the body may end, so nothing is worth waiting for.
             let is_idle = self.calls_left + self.reserved == 0
                 && (0..self.latest.len()).all(|client| self.is_free(state, client));
             match done(state) {

@@ -1,10 +1,15 @@
-//! The course of a scheduled run: a first update, rounds of faults, the heal, and final reads.
+//! Plays a scheduled run: a first update, rounds of faults, the heal, and final reads.
+//!
+//! A *round* makes an update and *strikes* one node, its *victim*: it takes that node out with a
+//! fault. The run's *style* has the odds of each optional step, and its *aim* says when during the
+//! update the fault hits. A *sample* is an earlier update, whose system calls predict those of the
+//! next. A *trap* restarts a node at one of its next system calls.
 
 use super::calls::AddedCall;
 use super::faults::swap;
 use super::sample::Sample;
 use super::style::{Aim, Target};
-use super::{MILLISECOND, Scheduler, idle, odds};
+use super::{MILLISECOND, Scheduler, UNLIMITED, idle, odds};
 use crate::kinds::pick;
 use crate::scenario::roles::CallRole as Role;
 use kernel::control;
@@ -17,26 +22,11 @@ use world::{Edge, FaultKind, Kind, Origin, Place};
 const READS: usize = 3;
 
 impl Scheduler {
+    /// Makes all decisions of the run.
     pub(super) async fn run(mut self) {
-        self.until(u64::MAX / 2, |state| state.clients.workload.is_some()).await;
-        if !self.shared.state().binding.has_loaded {
-            self.sleep(self.shared.options().startup_time.map_or(0, nanos)).await;
-        }
-        self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
-        self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);
-        self.settle().await;
-        match self.tour {
-            Some(_) => self.persist(Role::Update).await,
-            None => self.insist(Role::Update).await,
-        };
-        // Only a refusal shows whether the other nodes serve clients.
-        let mut others = self.available_servers();
-        others.retain(|node| Some(*node) != self.responder);
-        let has_traffic = !self.heartbeats(&self.shared.state()).is_empty();
-        if let Some(other) = self.pick(&others).filter(|_| has_traffic && !self.has_leader) {
-            self.ask(Role::Read, other).await;
-        }
+        self.warm_up().await;
 
+        // Keep some calls back for the final reads.
         let reserve = (READS.min(self.nodes.len() + 1) as u16).min(self.calls_left / 3);
         // Only a client that keeps its connection can meet a timer.
         let clients = self.shared.state().topology.clients().to_vec();
@@ -46,6 +36,7 @@ impl Scheduler {
         let reserve = reserve + if races { idle::CALLS } else { 0 };
         self.reserved = reserve.min(self.calls_left);
         self.calls_left -= self.reserved;
+
         match self.tour {
             Some(_) => self.take_tour().await,
             None => self.play_rounds().await,
@@ -59,12 +50,44 @@ impl Scheduler {
             self.race_idle_timers().await;
         }
         self.inspect(READS).await;
-        // With `servers`, the final command reads from each.
-        while self.draft.servers.is_none() && self.calls_left > 0 && self.insist(Role::Read).await {
+
+        // Spend the remaining calls on reads. With `servers`, the final command reads instead.
+        while self.draft.servers.is_none() && self.calls_left > 0 {
+            if !self.insist(Role::Read).await {
+                break;
+            }
         }
         self.add_missing_calls().await;
     }
 
+    /// Waits for the cluster to start, and makes the first calls, which show who answers.
+    async fn warm_up(&mut self) {
+        self.until(UNLIMITED, |state| state.clients.workload.is_some()).await;
+        if !self.shared.state().binding.has_loaded {
+            self.sleep(self.shared.options().startup_time.map_or(0, nanos)).await;
+        }
+        self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
+        self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);
+
+        self.settle().await;
+        match self.tour {
+            Some(_) => self.persist(Role::Update).await,
+            None => self.insist(Role::Update).await,
+        };
+
+        // Only a refusal shows whether the other nodes serve clients.
+        let mut others = self.available_servers();
+        others.retain(|node| Some(*node) != self.responder);
+        let has_traffic = !self.heartbeats(&self.shared.state()).is_empty();
+        if let Some(other) = self.pick(&others)
+            && has_traffic
+            && !self.has_leader
+        {
+            self.ask(Role::Read, other).await;
+        }
+    }
+
+    /// Plays rounds until the calls or the time are used up, or a round can make no call.
     async fn play_rounds(&mut self) {
         self.depose_blindly().await;
         while self.calls_left > 0 && kernel::now() < self.limit && !self.style.kinds.is_empty() {
@@ -76,6 +99,7 @@ impl Scheduler {
         }
     }
 
+    /// Takes a victim out during an update, lets the others go on, brings it back, and reads.
     async fn round(&mut self) {
         self.await_leader().await;
         let victim = self.pick_victim();
@@ -83,16 +107,21 @@ impl Scheduler {
         if self.relapses && self.relapse(victim).await.is_some() {
             return;
         }
+
+        // Take the victim out. Sometimes others go first, so that they miss the update.
         if self.outages.is_empty() && self.chance(self.style.lag) {
             self.take_out_others(victim).await;
         }
         let Some(kind) = self.pick(&self.kinds_for(victim)) else { return };
         let fault = self.outage(kind, victim);
         let Some(index) = self.strike(victim, fault).await else { return };
+
         // The nodes that have missed the update take over.
         if self.chance(odds::LAGGARDS_RETURN) {
             self.recover(|outage| outage.index != index).await;
         }
+
+        // Let the others elect a leader, and perhaps make an update without the victim.
         let outage = self.outages.iter().find(|outage| outage.index == index).cloned();
         let is_lasting = outage.as_ref().is_some_and(|outage| !outage.is(FaultKind::Restart));
         if is_lasting && !self.available().is_empty() {
@@ -103,17 +132,23 @@ impl Scheduler {
                 self.settle().await;
             }
         }
+
+        // A victim that is only paused or cut off may still answer from its old state.
         let is_running = outage.is_some_and(|outage| outage.keeps_process());
         if is_running && self.chance(self.style.visit) {
             let role = if self.chance(self.style.stale_reads) { Role::Read } else { Role::Update };
             self.ask(role, victim).await;
         }
+
+        // Sometimes leave the victim out, so that the next round's fault overlaps this one.
         if is_lasting && self.available().len() > 1 && self.chance(self.style.overlap) {
             if self.chance(self.style.inspect.half()) {
                 self.insist(Role::Read).await;
             }
             return;
         }
+
+        // Bring the victim back, perhaps with another crash during its recovery.
         if !is_running && self.chance(self.style.second_crash) {
             self.add_trap(victim, self.origin(index), &[]).await;
         }
@@ -121,6 +156,8 @@ impl Scheduler {
         if self.chance(self.style.follow_up) {
             self.serve(Role::Update, victim).await;
         }
+
+        // Read, before a later update can hide the damage.
         if self.chance(self.style.inspect) {
             if self.chance(odds::AWAIT_HELD_MESSAGE) {
                 self.sleep(self.held_until.saturating_sub(kernel::now())).await;
@@ -135,7 +172,10 @@ impl Scheduler {
         let down = Duration::ZERO;
         let crashes = [Kind::Restart { node }, Kind::Crash { node, down }];
         let crash = crashes.into_iter().find(|crash| self.can_hit(node, crash.kind()))?;
-        self.can_hit(node, FaultKind::PowerLoss).then_some(())?;
+        if !self.can_hit(node, FaultKind::PowerLoss) {
+            return None;
+        }
+
         let call = self.call(Role::Update, node).await?;
         let effect = Syscall::Sync.pattern();
         let origin = Some(Origin::Call(call.id));
@@ -176,17 +216,25 @@ impl Scheduler {
         let mut others = self.available();
         let leader = self.responder.filter(|_| self.has_leader);
         others.retain(|node| *node != victim && Some(*node) != leader);
+
         let mut kinds = vec![FaultKind::Cut, FaultKind::Cut, FaultKind::Crash];
         kinds.retain(|kind| self.allows(*kind));
+
         let nodes = self.nodes.len();
         let is_minority = self.chance(odds::LAGGING_MINORITY);
-        for _ in 0..if is_minority { nodes / 2 } else { nodes.saturating_sub(2) } {
-            let (Some(node), Some(kind)) = (self.pick(&others), self.pick(&kinds)) else { return };
+        let count = if is_minority { nodes / 2 } else { nodes.saturating_sub(2) };
+
+        for _ in 0..count {
+            let node = self.pick(&others);
+            let kind = self.pick(&kinds);
+            let Some((node, kind)) = node.zip(kind) else { return };
             others.retain(|other| *other != node);
             if !self.can_hit(node, kind) {
                 continue;
             }
             let mut fault = self.outage(kind, node);
+
+            // Cut off only the node, without the client that would visit it.
             if let Kind::Cut { nodes, .. } = &mut fault {
                 nodes.truncate(1);
             }
@@ -199,12 +247,15 @@ impl Scheduler {
     pub(super) async fn strike(&mut self, victim: NodeId, fault: Kind) -> Option<usize> {
         let kind = fault.kind();
         let aim = match pick(&mut self.rng, self.style.aims) {
+            // A victim that is down could not receive the update at all.
             Aim::Before if kind != FaultKind::Cut && kind != FaultKind::Pause => Aim::Syscall,
             aim => aim,
         };
+
         let is_server =
             !self.has_leader || self.responder == Some(victim) || !self.servers.contains(&victim);
         let to = if is_server && self.chance(self.style.direct) { victim } else { self.server() };
+
         if aim == Aim::Before {
             let index = self.strike_now(victim, fault).await?;
             let call = self.call(Role::Update, if is_server { victim } else { to }).await?;
@@ -212,12 +263,15 @@ impl Scheduler {
             self.await_answer(call).await;
             return Some(index);
         }
+
+        // Sometimes another client's update races with this one.
         if self.latest.len() > 1 && self.chance(self.style.race) {
             let other = self.server();
             self.call(Role::Update, other).await;
             let head_start = self.rng.below(self.usual_time());
             self.sleep(head_start).await;
         }
+
         let call = self.call(Role::Update, to).await?;
         let origin = Origin::Call(call.id);
         self.disturb(call).await;
@@ -241,25 +295,14 @@ impl Scheduler {
         fault: Kind,
     ) -> Option<usize> {
         let kind = fault.kind();
-        let origin = Origin::Call(call.id);
         let took = sample.map_or(self.usual_time(), |sample| sample.took);
 
-        let place = sample.filter(|_| aim == Aim::Syscall).and_then(|sample| {
-            let state = self.shared.state();
-            let is_leader =
-                sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
-            let is_unaddressed = self.draft.is_blind() || !self.servers.contains(&victim);
-            let model =
-                if is_leader || is_unaddressed { victim } else { swap(victim, to, sample.to) };
-            let (syscall, nth, edge) = sample.aim(&state.trace, model, kind, &mut self.rng)?;
-            Some(Place::Effect {
-                edge,
-                node: victim,
-                effect: syscall.pattern(),
-                origin: Some(origin),
-                nth,
-            })
-        });
+        let place = match sample {
+            Some(sample) if aim == Aim::Syscall => {
+                self.aim_at_syscall(call, to, sample, victim, kind)
+            }
+            _ => None,
+        };
         if let Some(place) = place {
             let index = self.add(place, fault.clone()).await;
             self.add_second_crash(victim, index).await;
@@ -274,9 +317,35 @@ impl Scheduler {
             let time = self.rng.below(took);
             self.sleep(time).await;
         }
+
+        // This also covers a fault whose system call has not come.
         self.strike_now(victim, fault).await
     }
 
+    /// Picks a system call that the victim is likely to make for a call that is meant for `to`.
+    fn aim_at_syscall(
+        &mut self,
+        call: AddedCall,
+        to: NodeId,
+        sample: Sample,
+        victim: NodeId,
+        kind: FaultKind,
+    ) -> Option<Place> {
+        let state = self.shared.state();
+
+        // The model is the node that had the victim's role in the sample. A leader behind another
+        // server, and a node that clients do not address, keep their roles from call to call.
+        let is_leader =
+            sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
+        let is_unaddressed = self.draft.is_blind() || !self.servers.contains(&victim);
+        let model = if is_leader || is_unaddressed { victim } else { swap(victim, to, sample.to) };
+
+        let (syscall, nth, edge) = sample.aim(&state.trace, model, kind, &mut self.rng)?;
+        let origin = Some(Origin::Call(call.id));
+        Some(Place::Effect { edge, node: victim, effect: syscall.pattern(), origin, nth })
+    }
+
+    /// Takes the victim out at once. Returns the index of that fault.
     pub(super) async fn strike_now(&mut self, victim: NodeId, fault: Kind) -> Option<usize> {
         let index = self.add_now(fault).await;
         self.add_second_crash(victim, index).await;
@@ -287,7 +356,9 @@ impl Scheduler {
     async fn add_second_crash(&mut self, victim: NodeId, index: usize) {
         let mut others = self.available();
         others.retain(|node| *node != victim);
-        if let Some(node) = self.pick(&others).filter(|_| self.chance(self.style.second_crash)) {
+        if let Some(node) = self.pick(&others)
+            && self.chance(self.style.second_crash)
+        {
             self.add_trap(node, self.origin(index), &[Syscall::Send, Syscall::Write]).await;
         }
     }
@@ -297,9 +368,10 @@ impl Scheduler {
         self.await_leader().await;
         // A follower would only refuse, unless that is its bug.
         let is_follower = self.has_leader && self.responder != Some(node);
-        if (is_follower && self.chance(odds::SKIP_FOLLOWER) || !self.ask(role, node).await)
-            && (self.has_leader || self.nodes.len() == 1)
-        {
+        let is_skipped = is_follower && self.chance(odds::SKIP_FOLLOWER);
+        let is_answered = !is_skipped && self.ask(role, node).await;
+
+        if !is_answered && (self.has_leader || self.nodes.len() == 1) {
             self.insist(role).await;
         }
     }
@@ -307,11 +379,15 @@ impl Scheduler {
     /// Reads from several nodes, often from the victim first.
     async fn inspect(&mut self, count: usize) {
         let mut nodes = self.available_servers();
-        let mut first = self.victim.filter(|_| self.chance(odds::READ_VICTIM_FIRST));
+        let starts_at_victim = self.victim.is_some() && self.chance(odds::READ_VICTIM_FIRST);
+        let mut first = if starts_at_victim { self.victim } else { None };
+
         for _ in 0..count {
             let Some(node) = first.take().or_else(|| self.pick(&nodes)) else { return };
             nodes.retain(|other| *other != node);
             self.serve(Role::Read, node).await;
+
+            // Further reads would only go to the same leader.
             if self.has_leader {
                 return;
             }

@@ -7,6 +7,10 @@
 //!
 //! The likely leader is the next victim, unless it has had its turn. That guess may be wrong, but
 //! every machine gets a turn, so the real leader is hit too.
+//!
+//! A round's *victim* is the machine that it takes out, and an *outage* is a fault that lasts until
+//! the round ends it. The *visitor* is a client that still reaches a victim behind a partition.
+//! Times are in nanoseconds.
 
 use super::calls::AddedCall;
 use super::faults::Outage;
@@ -29,9 +33,10 @@ const FIRST_PAUSE: u64 = 200 * MILLISECOND;
 const MAX_PAUSE: u64 = 2 * SECOND;
 /// How long an attempt may hang before the next one starts beside it.
 const MAX_ATTEMPT: u64 = 3 * SECOND;
-/// The wait for further failovers once so many have not happened in time. Idle servers cost real
-/// time. One miss is not enough, because a primary may need its backup, but not the reverse.
+/// The wait for further failovers, once [`MAX_MISSES`] have not happened in time. Idle servers cost
+/// real time.
 const SHORT_WAIT: u64 = 5 * SECOND;
+/// One miss is not enough, because a primary may need its backup, but not the reverse.
 const MAX_MISSES: u32 = 2;
 /// The longest wait for the update that has met a stall. The server's own timeouts are the point.
 const STALL_WAIT: u64 = 10 * SECOND;
@@ -107,6 +112,7 @@ impl Scheduler {
         self.tour.as_mut().expect("only a tour has these rounds")
     }
 
+    /// Plays the replacement of a member, if the case has one, and then each machine's round.
     pub(super) async fn take_tour(&mut self) {
         if self.allows(ServiceKind::Replace) {
             // An earlier round may leave a member behind, but uses up time and calls.
@@ -120,6 +126,7 @@ impl Scheduler {
         while self.next_round().await {}
     }
 
+    /// Returns whether there are time and call ids for another round.
     fn has_room(&self) -> bool {
         kernel::now() < self.limit
             && self.shared.state().input.decisions.chosen_ops.len() < MAX_CALLS
@@ -141,8 +148,12 @@ impl Scheduler {
         }
         self.refill_calls();
 
-        let Some(victim) = self.next_victim().filter(|_| self.calls_left > 0) else { return false };
+        let Some(victim) = self.next_victim() else { return false };
+        if self.calls_left == 0 {
+            return false;
+        }
         self.victim = Some(victim);
+
         if self.draft.servers.is_some() && self.chance(odds::CROWD) && self.has_spare(victim) {
             self.crowded_round(victim).await;
         }
@@ -156,7 +167,8 @@ impl Scheduler {
         true
     }
 
-    /// Returns whether a victim's group can do without it, as far as absent members decide that.
+    /// Returns whether a victim's group can do without it. While a member is away, that takes at
+    /// least four members.
     fn has_spare(&self, victim: NodeId) -> bool {
         !self.has_absent_peer(victim) || self.shared.state().topology.members(victim).len() > 3
     }
@@ -212,6 +224,7 @@ impl Scheduler {
         kinds
     }
 
+    /// Takes the victim out, waits for the failover, calls the victim, and brings it back.
     async fn tour_round(&mut self, victim: NodeId) {
         if self.shared.options().has_transactions {
             self.overlap_transactions().await;
@@ -219,7 +232,8 @@ impl Scheduler {
 
         let has_outage = !self.kinds_for(victim).is_empty();
         let wants_drive_fault = self.chance(odds::DRIVE_FAULT) || !has_outage;
-        let damage = self.pick(&self.damages(victim)).filter(|_| wants_drive_fault);
+        let damage = self.pick(&self.damages(victim));
+        let damage = if wants_drive_fault { damage } else { None };
 
         if wants_drive_fault && self.can_hit(victim, ServiceKind::StalledSync) {
             self.stall(victim).await;
@@ -247,7 +261,8 @@ impl Scheduler {
         if let Some(kind) = damage {
             self.damage(victim, kind).await;
         }
-        self.visit(victim, None).await;
+        let any_role = None;
+        self.visit(victim, any_role).await;
         self.end_round(victim).await;
     }
 
@@ -269,7 +284,10 @@ impl Scheduler {
         others.retain(|server| *server != victim);
 
         let has_rivals = self.latest.len() > 1 && self.servers.contains(&victim);
-        let Some(kind) = self.pick(&kinds).filter(|_| has_rivals) else { return };
+        let Some(kind) = self.pick(&kinds) else { return };
+        if !has_rivals {
+            return;
+        }
         let Some(rival) = self.pick(&others) else { return };
 
         for server in [rival, victim] {
@@ -313,7 +331,7 @@ impl Scheduler {
 
         let mut fault = self.outage(kind, victim);
         if let Kind::Cut { nodes, .. } = &mut fault {
-            let bridge = rest.first().copied().filter(|_| extent == Extent::Bridge);
+            let bridge = if extent == Extent::Bridge { rest.first().copied() } else { None };
             *nodes = self.sides(victim, std::mem::take(&mut others), bridge).list();
         }
         match admin {
@@ -381,7 +399,8 @@ impl Scheduler {
         }
     }
 
-    /// Returns whether enough of a node's group is available to replace it. One of two may be.
+    /// Returns whether at least half of a node's group is available. Half is enough, because a
+    /// backup can replace its primary.
     pub(super) fn has_quorum(&self, node: NodeId) -> bool {
         let members = self.shared.state().topology.members(node);
         let available = self.available().into_iter().filter(|other| members.contains(other));
@@ -456,8 +475,8 @@ impl Scheduler {
         self.await_answer(call).await
     }
 
-    /// Repeats an operation on a server that has failed it. Another one's success may be due to a
-    /// failover, or that one may have led all along.
+    /// Repeats an operation on a server that has failed it, although another has since succeeded.
+    /// That success alone shows no failover, because the other server may have led all along.
     pub(super) async fn ask_again(&mut self, role: Role, server: NodeId) {
         let responder = self.responder;
 
@@ -481,7 +500,7 @@ impl Scheduler {
             if self.await_end(call, MAX_ATTEMPT).await {
                 let is_unclear =
                     is_program && !self.outages.is_empty() && !failed.contains(&server);
-                if let Some(&first) = failed.first().filter(|_| is_unclear) {
+                if is_unclear && let Some(&first) = failed.first() {
                     self.ask_again(role, first).await;
                 }
                 return true;
