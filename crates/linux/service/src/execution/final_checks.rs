@@ -7,6 +7,9 @@
 //!
 //! Idle time costs CPU time too. As for systems, a case first takes a brief look, and runs again
 //! with all the time that a server may take only if that look is suspicious.
+//!
+//! A *control* is a run of the same case without faults, which shows what a server does anyway. The
+//! *heal* ends all faults. A check that fails gives a *suspicion*, which is not a verdict yet.
 
 use super::calls::clients::Ending;
 use super::findings::panics::{self, block_on};
@@ -98,7 +101,8 @@ impl SharedRun {
                 return None;
             }
 
-            // One request is usually enough.
+            // The first round repeats each server's last answered call, which is usually enough.
+            // Later rounds try every kind of operation.
             if round == 1 {
                 asked = Checks::of(&self.state()).probes();
             }
@@ -106,6 +110,7 @@ impl SharedRun {
             let calls = Checks::of(&self.state()).next_round(&asked);
             self.ask(calls, end);
 
+            // The wait does not count against the body's time limit.
             self.state().faults.recovered_at = end;
             let answered = self.until(|state| Checks::of(state).has_all_answers());
             _ = timeout(Duration::from_nanos(end.saturating_sub(kernel::now())), answered).await;
@@ -136,6 +141,7 @@ impl SharedRun {
         });
     }
 
+    /// Makes one call, and records whether its server has answered.
     async fn probe(self, workload: Workload, call: Call<Data>) {
         let client = self.client_for(call.client, call.to);
         let id = self.state().clients.take_id();
@@ -233,7 +239,9 @@ impl<'a> Checks<'a> {
         for server in self.clients.answers.unconfirmed() {
             let is_last =
                 |call: &&Call<Data>| self.clients.answers.last.get(&server) == Some(&call.id);
-            let last = self.input.calls().iter().find(is_last).filter(|_| probes.is_empty());
+            let last =
+                if probes.is_empty() { self.input.calls().iter().find(is_last) } else { None };
+
             // A new id, because the end of such a call says nothing about one that has hung.
             let anew = |call: &Call<Data>| Call { id: u32::MAX, to: server, ..call.clone() };
             calls.extend(probes.iter().chain(last).map(anew));
@@ -279,6 +287,7 @@ impl<'a> Checks<'a> {
         probes
     }
 
+    /// Returns those of the first `count` connections that a client has closed, but a node has not.
     fn abandoned_by_clients(&self, count: usize) -> Vec<Abandoned> {
         let mut kept = control::abandoned_connections(count);
         kept.retain(|Abandoned { server, client, .. }| {
@@ -288,6 +297,7 @@ impl<'a> Checks<'a> {
         kept
     }
 
+    /// Returns the suspicion that a server has stopped answering, or that some calls hang.
     fn describe_silence(&self, asked: &[Call<Data>], time: Duration) -> Option<Suspicion> {
         if self.has_all_answers() {
             return None;
@@ -315,6 +325,7 @@ impl<'a> Checks<'a> {
         Some(self.suspect(FinalCheck::Recovery, message, Excuse::AllWait))
     }
 
+    /// Returns the suspicion that a server keeps these connections of clients that have left.
     fn describe_abandoned(&self, kept: &[Abandoned], time: Duration) -> Option<Suspicion> {
         let leaked = kept.iter().find(|connection| !connection.has_request);
         let server = leaked.or(kept.first())?.server;
@@ -332,6 +343,9 @@ impl<'a> Checks<'a> {
             plural(own.len(), "connection"),
             time.as_secs_f64(),
         );
+
+        // A connection with a request may be open because that operation waits by design. Nothing
+        // explains one without a request.
         let excuse = match leaked {
             Some(_) => Excuse::Nothing,
             None => Excuse::SomeWait(self.clients.answers.silent.clone()),

@@ -47,8 +47,12 @@ pub(crate) fn declare(
     })?;
 
     let FirstRun { failures, facts, marks, .. } = &mut service.first_run;
-    failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
-    marks.iter_mut().for_each(|mark| SECRETS.mask(mark));
+    for failure in failures {
+        SECRETS.mask_anomaly(failure);
+    }
+    for mark in marks {
+        SECRETS.mask(mark);
+    }
     SECRETS.mask_facts(facts);
     Ok(service)
 }
@@ -74,11 +78,13 @@ fn configure(
         mask: Secrets::for_kernel(options),
         unsimulated: options.unsimulated,
         snapshots: true,
-        // Setups stay at midnight, because saved cases that start then use their disks too.
+        // New cases start at noon. A run that may prepare disks starts at midnight, because older
+        // saved cases start then, and use the same disks.
         date: options.resumes_at.or(options.date).or(has_no_setups(options).then_some(NOON)),
         logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
-        // As in `time_step`, prepared disks must not depend on the revision.
+        // Saved cases of earlier releases use the same disks, so those are made with the old
+        // timing.
         exact_sleeps: options.only_prepares,
         blocking_aio: options.only_prepares,
         ..Config::default()
@@ -130,8 +136,9 @@ fn conclude(state: &mut State, verdict: &Verdict) {
     state.add_assumptions();
     state.add_fallbacks();
 
-    // The first case also lists the calls that only clients provoke. But a failure of this run may
-    // be the consequence of one.
+    // Forget the unsimulated system calls of this run, because the first case will list them again,
+    // together with those that only clients provoke. Keep them if they may explain a failure, or
+    // are from a setup, which no case repeats.
     let has_failed = !state.driven.failures.is_empty() || state.findings.has_verdict();
     if state.clients.workload.is_some() && state.startup.setups.images.is_empty() && !has_failed {
         control::forget_missing_calls();
@@ -181,7 +188,7 @@ fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, 
         && !matches!(verdict, Verdict::Unknown(_));
     let solo = is_solo.then(|| SoloTest::declare(state)).transpose()?;
     if is_solo {
-        // The cases have the last word, because only they run the body on a machine of its own.
+        // Only the cases run a solo body on a machine of its own, so only their failures count.
         failures.clear();
     }
 
@@ -192,7 +199,8 @@ fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, 
         facts: state.findings.facts().clone(),
         marks: state.findings.marks().keys().cloned().collect(),
     };
-    // The body of a Rust test goes on from the time of its setups.
+
+    // A Rust test with setups keeps their date, because its body goes on from their time.
     let may_start_at_noon = has_no_setups(&options) || state.startup.setups.images.is_empty();
     setup::keep(state);
 
@@ -200,8 +208,10 @@ fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, 
     let script_length = state.clients.script.as_ref().map(|_| last_call);
     let script_length = script_length.or(solo.as_ref().map(|solo| solo.length));
 
-    // A script may fail by itself, which every case will show.
-    let script = state.clients.script.take().filter(|_| state.clients.operations().started > 0);
+    // A script that has made a call is a workload, even if it has then failed: every case will show
+    // that failure.
+    let script = state.clients.script.take();
+    let script = if state.clients.operations().started > 0 { script } else { None };
     let workload = state.clients.workload.take().or(script).or(solo.map(|solo| solo.workload));
     let workload = workload.ok_or_else(|| explain_missing_clients(verdict))?;
 

@@ -3,6 +3,10 @@
 //! A run is judged on its real texts, and its results are masked before any report quotes them. By
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
 //! pieces of it, and compares texts without their escapes and whitespace.
+//!
+//! A *piece* is a substring of a secret. A *reading* is one way to undo a text's escapes, such as
+//! those of JSON or of URLs. A *label* describes a system call, and a saved case places its faults
+//! by those.
 
 mod credentials;
 mod escapes;
@@ -22,8 +26,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::LazyLock;
 use wire::opaque;
-use world::EventKind;
 use world::parts::Tag;
+use world::{EventKind, TraceEvent};
 
 /// The length of the shortest value, and of the shortest piece of one, that is masked.
 const MIN_LEN: usize = 6;
@@ -39,13 +43,23 @@ const START_BITS: u32 = 18;
 pub(in crate::execution) static SECRETS: LazyLock<Secrets> =
     LazyLock::new(|| Secrets::new(&options::current()));
 
-/// Those that are masked in the labels of cases before [`Rule::MaskedDotenv`], and before
-/// [`Rule::MaskedLogins`]. A saved fault finds its place by a label, so these must not change.
-static OLDER: LazyLock<[Secrets; 2]> = LazyLock::new(|| {
+/// The secrets that are masked in the labels of older cases. A saved fault finds its place by a
+/// label, so these must not change.
+static OLDER: LazyLock<OlderSecrets> = LazyLock::new(|| {
     let Options { variables, secrets, hosts, .. } = options::current();
-    [variables, &[variables, secrets].concat()]
-        .map(|values| Secrets::of(values, hosts, &[Reading::Quoted]))
+    let all = [variables, secrets].concat();
+    OlderSecrets {
+        before_dotenv: Secrets::of(variables, hosts, &[Reading::Quoted]),
+        before_logins: Secrets::of(&all, hosts, &[Reading::Quoted]),
+    }
 });
+
+struct OlderSecrets {
+    /// Those of cases before [`Rule::MaskedDotenv`].
+    before_dotenv: Secrets,
+    /// Those of cases before [`Rule::MaskedLogins`].
+    before_logins: Secrets,
+}
 
 /// Returns a text without the secrets of this process's trial.
 pub fn masked(text: &str) -> String {
@@ -58,17 +72,21 @@ pub fn mask_signature(options: &Options, signature: &str) -> String {
     checker.to_owned() + &Secrets::new(options).masked(rest)
 }
 
+/// A set of secrets, with an index for finding their pieces.
 pub(in crate::execution) struct Secrets {
     values: Vec<Secret>,
-    /// By the hash of a few bytes, whether a piece can start with them. That skips most of a text.
+    /// Whether a piece can start with four bytes, by their [`start_index`]. That skips most of a
+    /// text.
     starts: Vec<bool>,
-    /// By that hash, the indexes of the values that have such a piece.
+    /// The indexes in `values` of the secrets with such a piece, by the same key.
     by_start: BTreeMap<usize, BTreeSet<usize>>,
-    /// Whether a value is too short for that.
+    /// Whether a secret has fewer than four bytes, so that the index cannot be used.
     has_tiny_value: bool,
+    /// The machines' names, which are not masked even if they occur in a secret.
     hosts: &'static [&'static str],
 }
 
+/// One reading of a secret value.
 struct Secret {
     name: &'static str,
     /// How many earlier secrets have the same name, as two passwords in one variable do.
@@ -110,15 +128,18 @@ impl Found<'_> {
 
 impl Secret {
     fn new(name: &'static str, value: &str, namesakes: usize, reading: Reading) -> Option<Self> {
-        let (mut bytes, mut edges) = (Vec::new(), BTreeSet::from([0]));
+        let mut bytes = Vec::new();
+        let mut edges = BTreeSet::from([0]);
         for line in value.lines() {
             bytes.extend(reading.decode(line).bytes);
             edges.insert(bytes.len());
         }
+
         let is_too_short = reading == Reading::Encoded && bytes.len() < MIN_DECODED_LEN;
         if value.chars().count() < MIN_LEN || bytes.is_empty() || is_too_short {
             return None;
         }
+
         let mut pieces = BTreeMap::<_, Vec<_>>::new();
         for (offset, piece) in bytes.windows(MIN_LEN.min(bytes.len())).enumerate() {
             pieces.entry(piece.to_vec()).or_default().push(offset);
@@ -138,6 +159,9 @@ impl Secret {
         let offsets = self.pieces.get(text.get(..MIN_LEN.min(self.bytes.len()))?)?;
         let piece = |&offset: &usize| {
             let len = self.bytes[offset..].iter().zip(text).take_while(|(a, b)| a == b).count();
+
+            // A short piece counts only if each of its ends is that of a line of the value, or a
+            // cut.
             let is_edge = |at| self.edges.contains(&(offset + at)) || is_cut(at);
             let is_spared = |len| self.spares_words && self.is_word(offset..offset + len);
             let is_certain =
@@ -155,7 +179,8 @@ fn start_index(text: &[u8]) -> Option<usize> {
     Some((bytes.wrapping_mul(GOLDEN_RATIO) >> (u32::BITS - START_BITS)) as usize)
 }
 
-/// A send's label has its first two words, and in Redis's inline `AUTH` the second is a password.
+/// Cuts the password off the label of Redis's inline `AUTH`. A send's label has its first two
+/// words.
 fn cut_login(text: &mut String) -> &mut String {
     const LOGIN: &str = "\"AUTH ";
     if text.get(..LOGIN.len()).is_some_and(|start| start.eq_ignore_ascii_case(LOGIN)) {
@@ -230,9 +255,9 @@ impl Secrets {
         settings: Settings,
     ) -> fn(&mut String) {
         if !settings.follows(Rule::MaskedDotenv) {
-            |text| OLDER[0].mask_own(text)
+            |text| OLDER.before_dotenv.mask_own(text)
         } else if !settings.follows(Rule::MaskedLogins) {
-            |text| OLDER[1].mask_own(text)
+            |text| OLDER.before_logins.mask_own(text)
         } else if !settings.follows(Rule::MaskedCredentials) && !options.is_journey() {
             |text| SECRETS.mask_own(cut_login(text))
         } else {
@@ -242,7 +267,9 @@ impl Secrets {
 
     /// Replaces each secret in a text by its variable's name.
     pub(in crate::execution) fn mask(&self, text: &mut String) {
-        [self].into_iter().chain(&*credentials()).for_each(|secrets| secrets.mask_own(text));
+        for secrets in [self].into_iter().chain(&*credentials()) {
+            secrets.mask_own(text);
+        }
     }
 
     /// Like [`mask`](Self::mask), but leaves the credentials that the run has met.
@@ -310,6 +337,8 @@ impl Secrets {
                 }
             };
 
+            // A quote, a column border or an ellipsis may mark where a report has cut a value. With
+            // a `len` of 0, this looks before the piece, and otherwise after it.
             let is_cut = |len: usize| {
                 let (before, after) = bytes.split_at(start + len);
                 let mut marks = ["\"", "│", "…", "...", "***"].into_iter().map(str::as_bytes);
@@ -336,7 +365,8 @@ impl Secrets {
         all
     }
 
-    /// Returns whether a part of a text has nothing but some of a machine's name.
+    /// Returns whether a part of a text overlaps a machine's name, and has no letter or digit
+    /// outside it. A database's URL may be a secret, but a report must still name its host.
     fn is_host(&self, text: &str, part: Range<usize>) -> bool {
         // Only a name that overlaps the part matters, and the text may be long.
         let mut names = self.hosts.iter().flat_map(|host| {
@@ -362,12 +392,16 @@ impl Secrets {
         &self,
         Anomaly { class, place, message, .. }: &mut Anomaly,
     ) {
-        [class.to_mut(), place.to_mut(), message].into_iter().for_each(|text| self.mask(text));
+        for text in [class.to_mut(), place.to_mut(), message] {
+            self.mask(text);
+        }
     }
 
     pub(in crate::execution) fn mask_facts(&self, facts: &mut BTreeSet<Fact>) {
         let mask = |mut fact: Fact| {
-            fact.text_mut().into_iter().for_each(|text| self.mask(text));
+            if let Some(text) = fact.text_mut() {
+                self.mask(text);
+            }
             fact
         };
         *facts = std::mem::take(facts).into_iter().map(mask).collect();
@@ -378,6 +412,7 @@ impl Secrets {
             std::mem::take(map).into_iter().map(|(key, value)| (self.masked(key), value)).collect();
     }
 
+    /// Masks every text in the result of a run.
     pub(in crate::execution) fn mask_run(
         &self,
         Ran { outcome, evidence, observed, liveness, record, inputs, .. }: &mut Ran,
@@ -387,39 +422,56 @@ impl Secrets {
             Verdict::Unknown(why) => self.mask(why),
             Verdict::Violated(anomaly) => self.mask_anomaly(anomaly),
         }
-        liveness.suspicion.iter_mut().for_each(|found| self.mask_anomaly(&mut found.anomaly));
-        outcome.errors.iter_mut().for_each(|(error, _)| self.mask(error));
-        outcome.marks.iter_mut().for_each(|(mark, _)| self.mask(mark.to_mut()));
+        if let Some(suspicion) = &mut liveness.suspicion {
+            self.mask_anomaly(&mut suspicion.anomaly);
+        }
+        for (error, _) in &mut outcome.errors {
+            self.mask(error);
+        }
+        for (mark, _) in &mut outcome.marks {
+            self.mask(mark.to_mut());
+        }
+
         self.mask_facts(&mut evidence.facts);
         self.mask_keys(&mut evidence.operations);
-        observed
-            .finished
-            .iter_mut()
-            .flat_map(|task| &mut task.failure)
-            .for_each(|anomaly| self.mask_anomaly(anomaly));
-        let exits = observed.exits.iter_mut().map(|exit| &mut exit.text);
-        exits
-            .chain(observed.required.iter_mut().map(|call| &mut call.text))
-            .for_each(|text| self.mask(text));
+
+        for failure in observed.finished.iter_mut().flat_map(|task| &mut task.failure) {
+            self.mask_anomaly(failure);
+        }
+        for exit in &mut observed.exits {
+            self.mask(&mut exit.text);
+        }
+        for call in &mut observed.required {
+            self.mask(&mut call.text);
+        }
+
         self.mask_keys(inputs);
         for event in &mut record.events {
-            let original = event.text.clone();
-            self.mask(&mut event.text);
-            // A shell reads a line byte by byte, and no single piece would be recognized.
-            if event.what == EventKind::Receive
-                && !original.starts_with('#')
-                && original.chars().count() < UNIQUE_LEN + 2
-            {
-                event.text = "a few bytes".to_owned();
-            }
-            // These tags point into the text.
-            match event.tag().filter(|_| event.text != original) {
-                Some(Tag::Unsynced { kept, .. }) => {
-                    event.set_tag(Tag::Unsynced { kept, path: 0..0 })
-                }
-                Some(Tag::Reread { .. }) => event.set_tag(Tag::Reread { path: 0..0 }),
-                _ => {}
-            }
+            self.mask_event(event);
+        }
+    }
+
+    fn mask_event(&self, event: &mut TraceEvent) {
+        let original = event.text.clone();
+        self.mask(&mut event.text);
+
+        // A shell reads a line byte by byte, and no single piece would be recognized. So hide
+        // every short read. The 2 is for its quotes.
+        if event.what == EventKind::Receive
+            && !original.starts_with('#')
+            && original.chars().count() < UNIQUE_LEN + 2
+        {
+            event.text = "a few bytes".to_owned();
+        }
+        if event.text == original {
+            return;
+        }
+
+        // These tags have offsets into the text, which are no longer valid.
+        match event.tag() {
+            Some(Tag::Unsynced { kept, .. }) => event.set_tag(Tag::Unsynced { kept, path: 0..0 }),
+            Some(Tag::Reread { .. }) => event.set_tag(Tag::Reread { path: 0..0 }),
+            _ => {}
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Runs a [solo test](crate::scenario::solo_cases), which is its own single client.
 //!
 //! Other bodies run on the harness's machine, which no partition or preemption reaches. A solo test
-//! gets a thread on the tester instead, and the harness only waits for it. So the harness can still
-//! report a test that blocks for good.
+//! gets a thread on a machine of its own instead, the *tester*, and the harness only waits for it.
+//! So the harness can still report a test that blocks for good.
 //!
 //! Only the first run shows that a body starts no clients. That run therefore has the body on the
 //! harness's machine, and serves only to learn its machines and its length.
@@ -40,7 +40,7 @@ const MAX_FILES: usize = 32;
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
 impl SharedRun {
-    /// Returns the tester.
+    /// Returns the tester, and creates it at the first call.
     pub(crate) fn tester(&self) -> NodeId {
         let state = &mut *self.state();
         if let Some(tester) = state.topology.tester() {
@@ -147,7 +147,8 @@ impl SharedRun {
         if !self.state().input.settings().solo {
             return;
         }
-        hold_incoming(&self.state(), node, true);
+        let is_held = true;
+        hold_incoming(&self.state(), node, is_held);
 
         let machine = self.state().topology.kernel_id(node);
         let incarnation = self.state().topology[node].incarnation;
@@ -163,7 +164,8 @@ impl SharedRun {
             // After another restart, the thread of that start releases the packets.
             let state = shared.state();
             if state.topology[node].incarnation == incarnation {
-                hold_incoming(&state, node, false);
+                let is_held = false;
+                hold_incoming(&state, node, is_held);
             }
         });
     }
@@ -180,7 +182,8 @@ impl SharedRun {
         if self.state().topology.tester().is_none() && !self.state().faults.is_healed() {
             tokio::time::sleep(HEAL_GRACE.max(self.options().time_to_start())).await;
 
-            // So many minutes of heartbeats could exceed the deadline.
+            // Wait on with the machines paused: minutes of heartbeats could exceed the deadline in
+            // real time.
             self.state().topology.pause_others(true);
             tokio::time::sleep(FINISH_TIMEOUT).await;
             self.state().topology.pause_others(false);
@@ -202,6 +205,8 @@ pub(super) fn test_files(tester: kernel::Id) -> Vec<(String, String)> {
     let project = control::project();
     let mut paths = control::stray_writes();
     paths.retain(|(writer, _)| *writer == tester);
+
+    // Only some files are kept, so put those in the project first.
     paths.sort_by_key(|(_, path)| !path.starts_with(&project));
 
     let read = |(_, path): (_, PathBuf)| {

@@ -21,6 +21,14 @@ struct Attempt {
     task: Task<Answered>,
 }
 
+/// A fault that repeats a request. These are ordered by their times.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Repeat {
+    at: u64,
+    /// The fault's index in the plan.
+    fault: usize,
+}
+
 /// The attempts at one operation, which together have one outcome.
 pub(in crate::execution) struct Attempts<'a> {
     shared: &'a SharedRun,
@@ -30,8 +38,8 @@ pub(in crate::execution) struct Attempts<'a> {
     server: NodeId,
     started: u32,
     running: Vec<Attempt>,
-    /// The time and index of each fault that has yet to repeat the request, latest first.
-    repeats: Vec<(u64, usize)>,
+    /// The faults that have yet to repeat the request, latest first.
+    repeats: Vec<Repeat>,
     /// The reason given by the last attempt that ended with [`Failure::Fail`].
     refused: Option<String>,
     /// The reason given by the last attempt whose outcome is unknown.
@@ -68,9 +76,12 @@ impl<'a> Attempts<'a> {
     }
 
     fn poll_outcome(&mut self, cx: &mut Context<'_>) -> Poll<Answered> {
-        while let Some((_, fault)) = self.repeats.pop_if(|(at, _)| *at <= kernel::now()) {
+        while let Some(Repeat { fault, .. }) =
+            self.repeats.pop_if(|repeat| repeat.at <= kernel::now())
+        {
             self.repeat(fault);
         }
+
         while let Some((number, result)) = self.poll_running(cx) {
             let why = match result {
                 Ok(answer) => return Poll::Ready(Ok(answer)),
@@ -81,10 +92,13 @@ impl<'a> Attempts<'a> {
                 self.shared.note_attempt(self.call, format!("attempt {number} failed: {why}"));
             }
         }
+
         if self.is_over() {
             let refused = Failure::Fail(self.refused.take().unwrap_or_default());
             return Poll::Ready(Err(self.unknown.take().map_or(refused, Failure::Info)));
         }
+
+        // The thread that sleeps until a repeat wakes the tasks that wait for the run.
         if self.repeats.is_empty() { Poll::Pending } else { self.shared.wait(cx) }
     }
 
@@ -183,8 +197,8 @@ impl SharedRun {
     }
 
     /// Schedules the `retry` and `duplicate_request` faults of a call that starts now. Returns
-    /// their times and indices, latest first.
-    fn schedule_repeats(&self, call: u32) -> Vec<(u64, usize)> {
+    /// them, latest first.
+    fn schedule_repeats(&self, call: u32) -> Vec<Repeat> {
         let mut repeats = Vec::new();
         let mut state = self.state();
         for index in state.faults.plan.of_call(call) {
@@ -193,15 +207,17 @@ impl SharedRun {
                 && !state.faults.are_over()
             {
                 state.faults.plan.strike(index);
-                repeats.push((kernel::now().saturating_add(nanos(after)), index));
+                let at = kernel::now().saturating_add(nanos(after));
+                repeats.push(Repeat { at, fault: index });
             }
         }
         drop(state);
         repeats.sort_unstable_by(|a, b| b.cmp(a));
+
         // Sleep in the kernel, because tokio's timers round up to 1 ms and miss shorter races.
-        for &(at, _) in &repeats {
+        for &Repeat { at, .. } in &repeats {
             let shared = self.clone();
-            kernel::start(kernel::Id(0), move || {
+            kernel::start(kernel::Id::TEST, move || {
                 kernel::sleep_until(at);
                 shared.state().notify();
             });

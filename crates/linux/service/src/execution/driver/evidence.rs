@@ -60,7 +60,9 @@ impl EvidenceHandle<'_> {
             let State { findings, topology, .. } = &mut *self.shared.state();
             findings.claim(topology, node, name, shape, source)
         };
-        violation.into_iter().for_each(|violation| self.violate(violation));
+        if let Some(violation) = violation {
+            self.violate(violation);
+        }
     }
 
     /// Returns whether anything has failed in the first run.
@@ -91,7 +93,9 @@ impl EvidenceHandle<'_> {
         let mut state = self.shared.state();
         let clients = (0..state.topology.client_count()).map(Role::Client);
         let own = state.findings.collector.command_at(kernel::now());
-        clients.chain(own).for_each(|command| state.observe(command));
+        for command in clients.chain(own) {
+            state.observe(command);
+        }
     }
 
     /// Returns the program that is running on a machine.

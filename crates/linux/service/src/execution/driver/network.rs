@@ -112,7 +112,8 @@ impl NetworkHandle<'_> {
 
     /// Taps both directions of the TCP connections between a client and a machine.
     pub fn tap(self, client: u16, node: NodeId) {
-        let [client, node] = [self.driver.machine(Some(client)), self.kernel_id(node)];
+        let client = self.driver.machine(Some(client));
+        let node = self.kernel_id(node);
         control::tap(client, node);
         control::tap(node, client);
     }
@@ -121,6 +122,8 @@ impl NetworkHandle<'_> {
     pub fn take_reply(self, node: NodeId) -> Option<Sent> {
         let report = control::take_report(TAP, Some(self.kernel_id(node)))?;
         let (stream, to) = report.connection?;
+
+        // The numbers of a connection's two streams differ only in their lowest bit.
         Some(Sent { stream: stream ^ 1, to, bytes: report.bytes })
     }
 

@@ -1,4 +1,4 @@
-//! What the faults of a run can have done to its results so far.
+//! Decides whether the faults so far excuse a failed call or an odd reply.
 //!
 //! `available_during` requires answers only as long as all faults have been of its kinds.
 //!
@@ -26,6 +26,7 @@ use world::{Call, Faults};
 /// expire, and only if the test allows pauses. So a stall is a fault.
 const LONGEST_HOLD: Duration = Duration::from_secs(1);
 
+/// Returns whether an anchor delays a step for so long that it counts as a fault.
 pub(in crate::execution) fn is_stall(anchor: &Anchor) -> bool {
     anchor.places.is_none() && anchor.delay > LONGEST_HOLD
 }
@@ -65,6 +66,8 @@ impl State {
     ) {
         let required = self.input.options.available_kinds();
         let asked = self.driven.recovery.ending.take();
+
+        // An error that is an answer, such as a failed compare-and-set, shows an available server.
         let failure = failure
             .filter(|_| asked.iter().all(|exchange| exchange.response != Response::Answered));
 
@@ -81,17 +84,22 @@ impl State {
             return;
         }
 
+        // An answer is required only if every disturbance so far is of a kind that the test lists.
+        // A slow or busy node, an I/O error and a stall have no kind that it could list.
         let kinds = self.faults.kinds_so_far().and(case.network.fates());
         let is_disturbed =
             case.nodes.iter().any(|config| config.choices.slow || config.choices.busy)
                 || self.findings.has(&Fact::IoError)
                 || has_requests && self.has_stalled();
+
         // A test need not wait for its servers' first start. Requests begin only after that.
         let is_starting =
             !has_requests && kinds.is_empty() && self.clients.operations().succeeded == 0;
+
         // No server can prevent an error that a fault gives the client itself.
         let is_answered_by_fault =
             failure.is_some() && self.faults.service.answered.contains(&client);
+
         if is_disturbed
             || is_starting
             || is_answered_by_fault
@@ -101,6 +109,7 @@ impl State {
             return;
         }
 
+        // An answer is evidence of availability only if there has been a fault.
         let Some(why) = failure else {
             if !kinds.is_empty() {
                 self.findings.add(Fact::Available);
@@ -115,6 +124,9 @@ impl State {
              the faults so far are: {kinds}\n  {why}",
             self.topology.name(client)
         );
+
+        // A system may reject such a request without any fault too. So `evidence::recovery` judges
+        // it after the run.
         match asked.filter(Asked::is_fail) {
             Some(asked) => {
                 self.driven.recovery.observed.required.push(RequiredCall { asked, text })

@@ -69,6 +69,7 @@ impl SharedRun {
         self.state().end_replacement(outcome);
     }
 
+    /// Makes a member leave and, if the test says how, join again. Returns the fact for the report.
     async fn replace(&self, operator: &impl Operator, member: NodeId) -> Result<Fact, String> {
         self.leave(operator, member).await?;
         if !operator.can_join(member) {
@@ -116,12 +117,13 @@ impl SharedRun {
     async fn await_damaged(&self, operator: &impl Operator, member: NodeId) {
         let mut checked = Vec::new();
         loop {
+            // One may restart during the wait for another, so repeat until none has.
             let damaged = damaged_peers(&self.state().topology, member);
-            if damaged == checked && damaged.iter().all(|(_, process)| process.is_some()) {
+            if damaged == checked && damaged.iter().all(|peer| peer.incarnation.is_some()) {
                 return;
             }
 
-            for &(node, _) in &damaged {
+            for &DamagedPeer { node, .. } in &damaged {
                 let is_settled = |state: &State| state.topology[node].is_started();
                 self.until(is_settled).await;
                 operator.await_ready(node).await;
@@ -165,6 +167,7 @@ impl SharedRun {
                 }
             }
 
+            // A change may fail for as long as there are faults, so the deadline starts after them.
             let is_calm = self.state().faults.is_healed() || self.state().input.is_first_run();
             let now = kernel::now();
             if is_calm && now >= *deadline.get_or_insert(now + nanos(PATIENCE)) {
@@ -205,16 +208,23 @@ impl SharedRun {
     }
 }
 
-/// Returns the other members that `may_lose` could still excuse, each with its incarnation if
-/// it is running.
-fn damaged_peers(topology: &Topology, member: NodeId) -> Vec<(NodeId, Option<u32>)> {
+/// A member whose disk a fault has hit.
+#[derive(PartialEq, Eq)]
+struct DamagedPeer {
+    node: NodeId,
+    /// The number of its process, or `None` if it is down.
+    incarnation: Option<u32>,
+}
+
+/// Returns the other members that `may_lose` could still excuse.
+fn damaged_peers(topology: &Topology, member: NodeId) -> Vec<DamagedPeer> {
     let mut peers = topology.members(member);
     peers.retain(|peer| *peer != member && !topology.is_gone(*peer));
     peers.retain(|peer| topology[*peer].is_damaged() && topology.allowance(*peer) > 0);
 
     let process = |peer: NodeId| {
         let machine = &topology[peer];
-        (peer, machine.up.then_some(machine.incarnation))
+        DamagedPeer { node: peer, incarnation: machine.up.then_some(machine.incarnation) }
     };
     peers.into_iter().map(process).collect()
 }

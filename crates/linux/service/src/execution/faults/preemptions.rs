@@ -1,5 +1,8 @@
 //! Passes a case's preemptions to the kernel, and collects what its breakpoints have seen.
 //!
+//! A *preemption* holds a thread up, so that others overtake it. It happens at a system call, or at
+//! a *breakpoint* on an atomic access. A machine's *schedule* says which preemptions it gets.
+//!
 //! A case *lists* some preemptions, and draws others at random. The random ones are faults, so they
 //! end with the other faults. The listed ones outlast the heal.
 
@@ -15,13 +18,18 @@ use node::NodeId;
 
 /// A slow machine is held up at one in this many system calls.
 const SLOW_ONE_IN: u32 = 8;
+/// The `one_in` of a machine without random preemptions at system calls.
+const NEVER: u32 = 0;
 
 impl State {
     /// Sets the preemption schedule of each node and client. The clients' schedules are stored in
     /// the first node's configuration.
     pub(in crate::execution) fn set_schedules(&self) {
         let Some(case) = self.input.case() else { return };
-        self.topology.nodes().for_each(|node| self.set_schedule(node));
+        for node in self.topology.nodes() {
+            self.set_schedule(node);
+        }
+
         let Some(first) = case.nodes.first() else { return };
         for (client, machine) in (0..).zip(self.topology.clients()) {
             control::set_schedule(*machine, self.schedule_of(&first.choices, Some(client)));
@@ -31,9 +39,10 @@ impl State {
     /// Sets the schedule of one node.
     pub(in crate::execution) fn set_schedule(&self, node: NodeId) {
         if let Some(config) = self.input.configs().get(node.index()) {
+            let client = None;
             control::set_schedule(
                 self.topology.kernel_id(node),
-                self.schedule_of(&config.choices, None),
+                self.schedule_of(&config.choices, client),
             );
         }
     }
@@ -41,56 +50,67 @@ impl State {
     /// Sets the breakpoints that wait for a call, which has just begun.
     pub(in crate::execution) fn set_breakpoints(&mut self, call: u32) {
         let mut nodes = self.input.configs().iter();
-        let waits = |own: Breakpoints| own.since_call == Some(call);
+        let waits = |breakpoints: Breakpoints| breakpoints.since_call == Some(call);
         if nodes.any(|node| node.choices.breakpoints.is_some_and(waits)) {
             self.faults.has_set_breakpoints = true;
             self.set_schedules();
         }
     }
 
+    /// Returns the schedule of a client, or with `None` that of the node with these choices.
     fn schedule_of(&self, choices: &Choices, client: Option<u16>) -> Schedule {
-        // Preemptions are often all that goes wrong in a solo test, so `why` must remove them too.
+        let is_node = client.is_none();
+        let has_faults = !self.faults.are_over();
+
+        // Preemptions are often all that goes wrong in a solo test. So a run that branches off
+        // without faults, as `tribunal why` makes it, must lose the listed ones too.
         let are_cancelled = self.input.settings().solo && self.faults.has_branched();
-        let own = choices.preempt.iter().filter(|own| own.client == client && !are_cancelled);
-        let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
-        let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };
+        let listed =
+            choices.preempt.iter().filter(|listed| listed.client == client && !are_cancelled);
 
         // A request's command is not under test, so preempting it would only clutter the case.
-        let is_command = client.is_some() && self.input.options.requests.is_some();
-        let one_in =
-            if is_command && self.input.follows(Rule::UnpreemptedCommands) { 0 } else { one_in };
+        let is_command = !is_node && self.input.options.requests.is_some();
+        let is_slow = choices.slow && is_node && has_faults;
+        let one_in = if is_command && self.input.follows(Rule::UnpreemptedCommands) {
+            NEVER
+        } else if is_slow {
+            SLOW_ONE_IN
+        } else {
+            choices.preempt_one_in.unwrap_or(NEVER)
+        };
 
         let spikes = choices.long_preemption_rarity.map(|rarity| Load::Spikes { rarity });
         let steady = choices.long_preemption_period.map(|period| Load::Steady { period });
-        let load = spikes.or(steady).filter(|_| !self.faults.are_over());
-
-        let stepping = choices.stepping.filter(|_| client.is_none() && !self.faults.are_over());
-
-        // Those of a listed preemption must outlast the heal, as that does.
-        let is_due =
-            |own: &Breakpoints| own.since_call.is_none() || self.faults.has_set_breakpoints;
-        let breakpoints = choices.breakpoints.filter(|own| client.is_none() && is_due(own));
-        let is_random = !self.faults.are_over();
-        let breakpoints = breakpoints.map(|own| kernel::Breakpoints {
-            budget: own.budget,
-            spares_first: own.spares_first,
-            picker: own.picker.filter(|_| is_random).map(Into::into),
-        });
 
         Schedule {
             one_in,
             is_slow,
-            is_busy: choices.busy && client.is_none() && !self.faults.are_over(),
-            load,
-            stepping,
-            breakpoints,
-            preemptions: own.map(Into::into).collect(),
+            is_busy: choices.busy && is_node && has_faults,
+            load: if has_faults { spikes.or(steady) } else { None },
+            stepping: if is_node && has_faults { choices.stepping } else { None },
+            breakpoints: if is_node { self.breakpoints_of(choices) } else { None },
+            preemptions: listed.map(Into::into).collect(),
         }
+    }
+
+    /// Returns a node's breakpoints, unless they are waiting for a call.
+    fn breakpoints_of(&self, choices: &Choices) -> Option<kernel::Breakpoints> {
+        let Breakpoints { since_call, budget, spares_first, picker, .. } = choices.breakpoints?;
+        if since_call.is_some() && !self.faults.has_set_breakpoints {
+            return None;
+        }
+
+        // A listed preemption needs the breakpoints after the heal too. Only the picker, which
+        // preempts at random, ends with the faults.
+        let picker = if self.faults.are_over() { None } else { picker.map(Into::into) };
+        Some(kernel::Breakpoints { budget, spares_first, picker })
     }
 }
 
-/// Records what the breakpoints have seen. Returns the places for further preemptions on the
-/// first machine that has any, which in a plan is the only one.
+/// Records what the breakpoints have seen, and returns the places for further preemptions.
+///
+/// Those are from the first machine with breakpoints. The systematic search for races, which uses
+/// them, sets breakpoints on one machine only.
 pub(in crate::execution) fn survey(
     input: &Input,
     topology: &Topology,
@@ -110,7 +130,9 @@ pub(in crate::execution) fn survey(
         is_cut_short.then_some(Fact::BreakpointsRanOut),
         surveys.iter().any(|seen| seen.has_opaque_code).then_some(Fact::OpaqueCode),
     ];
-    facts.into_iter().flatten().for_each(|fact| findings.add(fact));
+    for fact in facts.into_iter().flatten() {
+        findings.add(fact);
+    }
 
     let Some(seen) = surveys.into_iter().next() else { return Survey::default() };
     let preemption = |kernel::Meeting { thread, place, after }| Preemption {

@@ -1,4 +1,8 @@
 //! Implements the crate `probe` for the service's code.
+//!
+//! `mark` counts an event, for which a script can wait. `buggify` returns `true` at the calls that
+//! the case selects, so that the service takes a rare path. A *claim* is a call of `agree` or
+//! `never_decreases`. A *column* is a machine's place in the trace.
 
 use crate::evidence::Fact;
 use crate::execution::state::{SharedRun, State};
@@ -33,7 +37,7 @@ fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
 }
 
 impl State {
-    /// Returns whether the script has been waiting for this mark.
+    /// Counts and traces a mark. Returns whether the script has been waiting for it.
     fn mark(&mut self, machine: kernel::Id, label: &str) -> bool {
         self.findings.count_mark(label.to_owned());
         // A body without a script is neither a node nor a client, so its marks are not traced.
@@ -53,18 +57,24 @@ impl State {
         }
     }
 
+    /// Counts a call of a site, and returns whether the case makes it fire.
     fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {
-        let node = self.topology.column(machine).filter(|_| !self.faults.are_over());
-        let Some((case, node)) = self.input.case().zip(node) else { return false };
+        if self.faults.are_over() {
+            return false;
+        }
+        let Some(node) = self.topology.column(machine) else { return false };
+        let Some(case) = self.input.case() else { return false };
         let Some(choices) = case.nodes.get(node.index()).map(|config| &config.choices) else {
             return false;
         };
+
         let calls = self.topology[node].sites.entry(site.to_owned()).or_default();
         *calls += 1;
         let nth = *calls;
         if !choices.fires(case.seed.0, site, nth) {
             return false;
         }
+
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case explicitly lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };

@@ -5,35 +5,38 @@ use kernel::{CallNumber, Point};
 use std::time::Duration;
 
 impl From<&Preemption> for kernel::Preemption {
-    fn from(own: &Preemption) -> Self {
-        let call = CallNumber { children: own.children, calls: own.call };
-        let point = match (&own.atomic, own.instruction) {
+    fn from(saved: &Preemption) -> Self {
+        let call = CallNumber { children: saved.children, calls: saved.call };
+        let point = match (&saved.atomic, saved.instruction) {
             (Some(place), _) => Point::Site(place.into()),
             (None, Some(instruction)) => Point::Instruction(call, instruction),
             (None, None) => Point::Call(call),
         };
         Self {
-            incarnation: own.incarnation.saturating_sub(1),
-            thread: own.thread,
+            // A case numbers a machine's processes from 1, as the trace does, and the kernel from
+            // 0.
+            incarnation: saved.incarnation.saturating_sub(1),
+            thread: saved.thread,
             point,
-            after: own.after,
-            delay: Duration::from_micros(own.delay_us),
-            successor: own.successor,
+            after: saved.after,
+            delay: Duration::from_micros(saved.delay_us),
+            successor: saved.successor,
         }
     }
 }
 
 impl From<&kernel::Preemption> for Preemption {
-    fn from(theirs: &kernel::Preemption) -> Self {
+    fn from(observed: &kernel::Preemption) -> Self {
         let common = Self {
-            incarnation: theirs.incarnation + 1,
-            thread: theirs.thread,
-            after: theirs.after,
-            delay_us: theirs.delay.as_micros() as u64,
-            successor: theirs.successor,
+            // The kernel numbers a machine's processes from 0, and a case from 1.
+            incarnation: observed.incarnation + 1,
+            thread: observed.thread,
+            after: observed.after,
+            delay_us: observed.delay.as_micros() as u64,
+            successor: observed.successor,
             ..Self::default()
         };
-        let (call, instruction) = match theirs.point {
+        let (call, instruction) = match observed.point {
             Point::Site(ref place) => return Self { atomic: Some(place.clone().into()), ..common },
             Point::Call(call) => (call, None),
             Point::Instruction(call, instruction) => (call, Some(instruction)),

@@ -1,4 +1,8 @@
 //! Collects the events from which [`judge`] derives a run's evidence.
+//!
+//! A run without a violation proves something only if its checks could have failed. *Evidence*
+//! shows that: a client has read a reply after a fault, for example. An *actor* is a machine's
+//! program or a *command* of the workload, and a *transfer* is one send or read on a connection.
 
 use crate::evidence::error_replies::HttpLink;
 use crate::evidence::judge::{Actor, Event, Role, judge};
@@ -21,6 +25,7 @@ impl State {
         self.note_injection_at(kernel::now(), kind.into(), stops, is_scripted);
     }
 
+    /// Like [`note_injection`](Self::note_injection), for a fault of any kind and an earlier time.
     pub(in crate::execution) fn note_injection_at(
         &mut self,
         at: u64,
@@ -36,6 +41,8 @@ impl State {
 
     /// Returns the program that was running on a machine at a time.
     pub(in crate::execution) fn actor(&self, node: NodeId, at: u64) -> Actor {
+        // The ids are those of the nodes, then of the clients, and then of the body, whose machine
+        // runs all other commands.
         match node.0.checked_sub(self.topology.node_count() as u16) {
             None => Actor::Machine(node),
             Some(client) if client < self.topology.client_count() => {
@@ -66,21 +73,25 @@ impl State {
 
     /// Reports the latest transfer, if a command sends or reads what a node has sent.
     pub(in crate::execution) fn note_reply(&mut self) {
-        let [earlier @ .., read] = &self.trace.transfers[..] else { return };
+        let [earlier @ .., latest] = &self.trace.transfers[..] else { return };
         if !self.input.options.client_kind.is_program() {
             return;
         }
-        let Actor::Command(to) = self.actor(read.address.from, read.at) else { return };
-        if read.is_send {
-            return self.findings.collector.report(read.at, Event::Sent(to));
+
+        // `from` is the machine that has made the system call, for a read too.
+        let Actor::Command(command) = self.actor(latest.address.from, latest.at) else { return };
+        if latest.is_send {
+            return self.findings.collector.report(latest.at, Event::Sent(command));
         }
+
+        // Find the last send whose bytes this read has reached.
         let send = earlier.iter().rfind(|transfer| {
             transfer.is_send
-                && transfer.message.stream == read.message.stream
-                && transfer.message.bytes.start < read.message.bytes.end
+                && transfer.message.stream == latest.message.stream
+                && transfer.message.bytes.start < latest.message.bytes.end
         });
         if let Some(send) = send.filter(|send| self.topology.is_node(send.address.from)) {
-            self.findings.collector.note_reply(to, send.address.from, send.at, read.at);
+            self.findings.collector.note_reply(command, send.address.from, send.at, latest.at);
         }
     }
 
@@ -96,7 +107,9 @@ impl State {
 
     /// Records the errors that calls which are not simulated have returned.
     pub(in crate::execution) fn add_assumptions(&mut self) {
-        assumptions().for_each(|fact| self.findings.add(fact));
+        for fact in assumptions() {
+            self.findings.add(fact);
+        }
     }
 
     /// Records the calls that have failed with `ENOSYS`, as on an older kernel.
@@ -108,13 +121,15 @@ impl State {
 
     /// Returns the evidence of a run that has ended.
     pub(in crate::execution) fn take_evidence(&mut self) -> Evidence {
+        // These are the kinds of faults that have had an effect on the machines under test.
         let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
         let effects = effects.and(self.faults.service.effects());
         self.add_drawn_kinds();
 
         let is_alone = self.topology.tester().is_some() && self.topology.node_count() == 1;
         let mut evidence = judge(&self.findings.collector.take_events(effects, is_alone));
-        evidence.faults_end = self.trace.healed_at().filter(|_| !effects.is_empty()).unwrap_or(0);
+        evidence.faults_end =
+            if effects.is_empty() { 0 } else { self.trace.healed_at().unwrap_or(0) };
         self.add_fallbacks();
 
         let facts = &mut evidence.facts;
@@ -122,9 +137,13 @@ impl State {
         facts.extend(self.failover_facts());
         facts.extend(control::http_links().into_iter().filter_map(|link| self.http_fact(link)));
         facts.extend(self.unreachable_listener().map(Fact::Unreachable));
-        let filter = || Fact::Note("a seccomp filter was accepted, but is not enforced".to_owned());
-        facts.extend(control::has_seccomp_filter().then(filter));
-        facts.extend((!effects.is_empty()).then_some(Fact::Effect));
+        if control::has_seccomp_filter() {
+            let note = "a seccomp filter was accepted, but is not enforced";
+            facts.insert(Fact::Note(note.to_owned()));
+        }
+        if !effects.is_empty() {
+            facts.insert(Fact::Effect);
+        }
         evidence
     }
 

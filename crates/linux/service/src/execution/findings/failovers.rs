@@ -1,6 +1,8 @@
 //! Notices failovers, so that a report can say whether the search has reached any.
 //!
-//! This file says what has happened to the calls and the machines. `state::failovers` has the rule.
+//! A machine is *out* if it is halted, or cut off from most of its group. In a failover, calls fail
+//! while one is out, and then succeed although it still is. This file collects what has happened to
+//! the calls and the machines, and `state::failovers` has the exact rule.
 
 use crate::evidence::Fact;
 use crate::execution::state::State;
@@ -23,6 +25,8 @@ impl State {
         }
     }
 
+    /// Passes a call that has ended to the rule. Returns `None` if the call shows nothing about a
+    /// failover, as when its client cannot reach its server.
     fn watch_failover(&mut self, id: u32, is_answered: bool) -> Option<()> {
         let out = Vec::from_iter(self.topology.nodes().filter(|node| self.is_out(*node)));
 
@@ -30,6 +34,8 @@ impl State {
         let calls = &self.input.case()?.calls;
         let mut candidates = calls.get(id as usize).into_iter().chain(calls);
         let call = candidates.find(|call| call.id == id)?;
+
+        // The kind of a call is its role, or the first word of its operation, such as `Put`.
         let kind = match self.input.options.servers {
             // An `admin` command may fail or succeed whoever leads.
             Some(_) => CallRole::of(&call.op, &[])?.name().to_owned(),
@@ -40,10 +46,14 @@ impl State {
                 text.chars().take_while(|letter| letter.is_alphabetic()).collect()
             }
         };
+
         let server = call.to;
         let client = self.topology.client(call.client);
         let is_reachable = self.is_connected(client, server) && self.is_connected(server, client);
-        let began = *self.clients.queues.taken().get(&id).filter(|_| is_reachable)?;
+        if !is_reachable {
+            return None;
+        }
+        let began = *self.clients.queues.taken().get(&id)?;
 
         self.note_changes();
         let call = EndedCall { kind, server, began, ended: kernel::now(), is_answered };
@@ -99,7 +109,9 @@ impl State {
     /// Returns the facts about failovers, once the run has ended.
     pub(super) fn failover_facts(&self) -> Vec<Fact> {
         let mut links = BTreeSet::new();
-        for Transfer { address, .. } in self.trace.transfers.iter().filter(|each| each.is_send) {
+        for Transfer { address, .. } in
+            self.trace.transfers.iter().filter(|transfer| transfer.is_send)
+        {
             links.insert((address.from, address.to));
         }
 
@@ -111,7 +123,8 @@ impl State {
             }
         }
 
-        let longest = self.clients.failovers.longest.map(|time| Fact::Failover(time / 1_000_000));
+        let longest_ms = self.clients.failovers.longest.map(|nanos| nanos / 1_000_000);
+        let longest = longest_ms.map(Fact::Failover);
         replicating.into_iter().map(Fact::Replicates).chain(longest).collect()
     }
 }

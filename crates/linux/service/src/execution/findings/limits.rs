@@ -1,4 +1,7 @@
 //! Detects runs that hit a limitation of the harness: shared statics, or writes outside the disks.
+//!
+//! Nodes that are closures run in one real process, so they share its statics, and a crash resets
+//! none. A *stray write* changes a path outside a node's folder, where no disk fault applies.
 
 use crate::evidence::Fact;
 use crate::evidence::strays::stray_warning;
@@ -75,6 +78,8 @@ pub(in crate::execution) fn add_stray_writes(findings: &mut Findings, topology: 
     let is_server = |id| topology.node_of(id).is_some() && id != topology.body_machine();
     let stray = control::stray_writes().into_iter().filter(|(id, _)| is_server(*id));
     let mut paths: Vec<_> = stray.map(|(_, path)| path).collect();
+
+    // Only a few paths are reported, so put temporary files last.
     paths.sort_by_key(|path| path.starts_with("/tmp"));
     for path in paths.iter().take(MAX_STRAY_PATHS) {
         findings.add(Fact::StrayWrite(path.display().to_string()));
@@ -87,7 +92,8 @@ pub(in crate::execution) fn warn_of_stray_writes(
     input: &Input,
     events: &mut Vec<RunEvent>,
 ) {
-    let warning = stray_warning(findings.facts(), input.options.client_kind, false);
+    let with_notes = false;
+    let warning = stray_warning(findings.facts(), input.options.client_kind, with_notes);
     if let (Some(warning), Some(last)) = (warning, events.last()) {
         let mut event = TraceEvent { origin: None, peer: None, ..last.trace.clone() };
         event.node = node::NodeId(0);

@@ -93,6 +93,7 @@ pub(in crate::execution) fn install() {
         let inner = hook;
         let guard = Reinstall;
         hook = Box::new(move |info| {
+            // The hook owns the guard, so that replacing the hook drops it.
             let _owned = &guard;
             // If the inner hook exited the process, std's hook lock would stay held. So call it
             // only if the node is meant to keep running.
@@ -110,8 +111,8 @@ pub(in crate::execution) fn install() {
 /// Handles the start of a panic. Returns whether the harness ignores it, in which case the wrapped
 /// hook should run.
 fn observe(info: &PanicHookInfo<'_>) -> bool {
-    let (file, line) = info.location().map_or(("", 0), |at| (at.file(), at.line()));
-    let file = file.to_owned();
+    let file = info.location().map_or("", |at| at.file()).to_owned();
+    let line = info.location().map_or(0, |at| at.line());
     let message = message(info.payload());
     // Outside a run, only forward to the inner hook. This hook is never removed, because a crashed
     // thread may still hold std's hook lock.
@@ -121,8 +122,10 @@ fn observe(info: &PanicHookInfo<'_>) -> bool {
     if panic.is_internal(shared.options()) {
         fail(panic);
     } else if shared.options().allow_caught_panics {
-        return machine != kernel::Id(0);
+        // `supervise` fails the run if the panic turns out to end a main future.
+        return machine != kernel::Id::TEST;
     } else if control::was_refused(machine) {
+        // The machine's disk has returned an error, to which a panic is a valid reaction.
         shared.exit_soon(machine, panic.text());
     } else {
         fail(panic);
@@ -136,13 +139,16 @@ fn message(payload: &(dyn Any + Send)) -> String {
     text.unwrap_or("a panic").to_owned()
 }
 
+/// Makes a panic fail the run, unless an earlier one has, and wakes the body to end the run.
 fn fail(panic: Panic) {
     let mut panics = panics();
     let uncaught = panic.uncaught;
     panics.failure.get_or_insert(panic).uncaught |= uncaught;
     let body = panics.body.clone();
     drop(panics);
-    body.into_iter().for_each(Waker::wake);
+    if let Some(body) = body {
+        body.wake();
+    }
 }
 
 /// Like [`supervise`], on a new runtime.
@@ -165,9 +171,12 @@ pub(in crate::execution) async fn supervise<T>(future: impl Future<Output = T>) 
     poll_fn(|cx| {
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
         install();
-        let Err(payload) = polled else {
-            return polled.map_or(Poll::Pending, |poll| poll.map(Some));
+        let payload = match polled {
+            Ok(poll) => return poll.map(Some),
+            Err(payload) => payload,
         };
+
+        // A payload has no location, but the hook has seen one with the same message.
         let message = message(&*payload);
         let seen = panics().seen.iter().rev().find(|seen| seen.message == message).cloned();
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_else(Panic::now) };
@@ -222,6 +231,7 @@ pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
         Some(later) => {
             add_consequence(&mut anomaly, &later.to_string(), &later);
         }
+        // `allow_caught_panics` would not help with these, so they get no hint.
         _ if panic.uncaught || panic.needs_threads(options) => {}
         _ => {
             anomaly.message += " (to accept a panic that the service survives, add \

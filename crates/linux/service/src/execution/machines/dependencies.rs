@@ -78,6 +78,8 @@ fn was_unavailable(state: &State, server: NodeId, client: NodeId) -> bool {
     let machine = &topology[server];
 
     let has_restarted = machine.incarnation > 1 && machine.started_at + WARM_UP_TIME >= since;
+
+    // An eager case starts a service without waiting until its dependencies are ready.
     let is_raced = input.settings().eager && startup.is_starting();
     let was_broken = trace.broken_at.get(&[client, server]).is_some_and(|at| *at >= since);
 
@@ -91,6 +93,7 @@ fn was_unavailable(state: &State, server: NodeId, client: NodeId) -> bool {
 /// Returns whether a pause, a partition or a failed lookup has separated two running machines
 /// at any time from `since` on.
 fn was_cut_off(input: &Input, trace: &Trace, server: NodeId, client: NodeId, since: u64) -> bool {
+    // Collect the faults that separate the two, apart from those that have ended before `since`.
     let mut active = BTreeSet::new();
     for event in trace.events.iter().filter(|event| [server, client].contains(&event.node)) {
         let is_kind = |kind: AnyKind| input.fault_kind(event) == Some(kind);
@@ -99,7 +102,9 @@ fn was_cut_off(input: &Input, trace: &Trace, server: NodeId, client: NodeId, sin
                 let separates = is_kind(FaultKind::Cut.into())
                     || (is_kind(FaultKind::Pause.into()) && event.node == server)
                     || (is_kind(ServiceKind::Dns.into()) && event.at >= since);
-                active.extend(event.origin.filter(|_| separates));
+                if separates {
+                    active.extend(event.origin);
+                }
             }
             EventKind::Lifted if event.at < since => {
                 active.retain(|origin| Some(*origin) != event.origin)

@@ -1,4 +1,7 @@
-//! Nodes that are unmodified programs: how they start and stop.
+//! Starts and stops the nodes that are unmodified programs.
+//!
+//! A planned stop sends a signal, and gives the program a *grace period* in which to exit. Each
+//! start of a program is a new *incarnation*.
 
 use crate::execution::state::SharedRun;
 use crate::execution::state::machine::{Code, Stopping};
@@ -11,6 +14,7 @@ use world::EventKind;
 use world::parts::nanos;
 
 impl SharedRun {
+    /// Makes a command a node's program, and starts it.
     pub(crate) fn run(&self, id: NodeId, command: &Command) {
         {
             let mut state = self.state();
@@ -23,9 +27,11 @@ impl SharedRun {
         self.boot(id);
     }
 
+    /// Like [`run`](Self::run), with a `new` version that an upgrade deploys.
     pub(crate) fn run_versions(&self, id: NodeId, old: &Command, new: &Command) {
         let new = Code::Program(self.state().topology[id].program(new));
-        self.state().topology.set_upgrade(id, new, true);
+        let is_pinned = true;
+        self.state().topology.set_upgrade(id, new, is_pinned);
         self.run(id, old);
     }
 
@@ -60,10 +66,13 @@ impl SharedRun {
             (machine.id, machine.incarnation, signal, !machine.runs_entrypoint)
         };
         control::terminate(machine, signal, passes_shell);
+
         let shared = self.clone();
         let deadline = kernel::now().saturating_add(nanos(grace));
         kernel::start(kernel::Id::TEST, move || {
             kernel::sleep_until(deadline);
+
+            // A later process is not the one that got the signal.
             if shared.state().topology[id].incarnation == incarnation {
                 shared.stopped(id, "is killed at the end of its grace period");
             }
@@ -75,10 +84,13 @@ impl SharedRun {
     pub(in crate::execution) fn exits_on_request(&self, id: NodeId, status: Option<i32>) -> bool {
         /// The statuses of a Rust panic, `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
         const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];
+
         let (machine, was_asked) = {
             let machine = &self.state().topology[id];
             (machine.id, (machine.grace.is_some() || machine.stopping.is_some()) && !machine.up)
         };
+
+        // Any status but that of a crash is orderly. After a disk error, even a crash is.
         let status = status.unwrap_or_default();
         let is_orderly = was_asked && (!CRASHES.contains(&status) || control::was_refused(machine));
         if is_orderly {

@@ -8,6 +8,9 @@
 //! 3. A process restarts if its supervisor or its Compose file allows the exit, or if its disk has
 //!    returned an error. It fails the test only if it keeps exiting after the faults.
 //! 4. A Compose service that exits with status 0 may be a one-off task. `stops` records that.
+//!
+//! A machine's *supervisor* is its restart policy. The *heal* ends all faults. A system then has a
+//! *recovery phase*, whose *watch* lets the machines idle to see whether one keeps exiting.
 
 use super::dependencies::restart_hint;
 use super::readiness::ready_timeout;
@@ -57,6 +60,14 @@ impl Exit {
     }
 }
 
+/// The end of a process's output.
+struct LastWords {
+    /// The quote for the user.
+    text: String,
+    /// The first words of the error in it, or nothing if it has none.
+    kind: String,
+}
+
 /// What a machine's policy says about an exit.
 #[derive(Clone, Copy)]
 struct Ruling {
@@ -86,7 +97,7 @@ impl SharedRun {
         };
         let shared = self.clone();
         let before = process(self);
-        kernel::start(kernel::Id(0), move || {
+        kernel::start(kernel::Id::TEST, move || {
             if before.is_some() && process(&shared) == before {
                 shared.ended(id, Exit::of_closure(why));
             }
@@ -157,9 +168,12 @@ impl State {
             return Aftermath::Nothing;
         }
 
+        // `was_refused` says that the disk has returned an error to this process.
         let was_refused = control::was_refused(machine.id);
         machine.damage.is_unclean |= was_refused;
-        // A supervisor would restart it for ever, so a few attempts without faults must do.
+
+        // A machine has given up if its exit is final. A supervisor would restart it forever, so
+        // there a few failures after the heal count as giving up.
         let has_given_up =
             if may_exit { machine.late_failures >= MANY_FAILURES } else { !was_refused };
         // Status 0 is no sign of damage: a member that was removed from its cluster exits with it.
@@ -197,7 +211,9 @@ impl State {
             _ => format!("{name} stays down after its {restarts} restarts: it exits {why}"),
         };
 
-        let panic = self.cause_of_exit(node).filter(|_| exit.status != Some(0));
+        let panic = self.cause_of_exit(node);
+        // A process that exits with status 0 has survived its panic.
+        let panic = if exit.status == Some(0) { None } else { panic };
         let loss_hint = if has_failed_to_start { self.loss_hint(node) } else { String::new() };
         // A closure's panic fails the test even if the node may restart.
         let may_restart = self.topology[node].runs_program() || panic.is_none();
@@ -215,7 +231,7 @@ impl State {
         panic
     }
 
-    /// Ends the run with such an exit, unless the node may be a one-off task.
+    /// Ends the run because of an unexpected exit, unless the node may be a one-off task.
     fn report_exit(&mut self, node: NodeId, failure: Anomaly, ruling: Ruling) {
         let machine = &self.topology[node];
         let is_task = ruling.next == Some(Status::Finished)
@@ -229,7 +245,8 @@ impl State {
         if is_task {
             self.finish(node, failure);
         } else if is_awaited && self.input.is_first_run() {
-            // The body might wait for it forever, and never start its clients.
+            // The first run would go on after a violation, and its body might wait for this node
+            // forever.
             self.found(Verdict::Unknown(failure.message));
         } else {
             self.found(Verdict::Violated(failure));
@@ -255,7 +272,11 @@ impl State {
         }
 
         let name = self.topology.name(node);
-        if is_failure && self.driven.watched.as_mut().is_some_and(|failed| !failed.insert(node)) {
+        // In a case without a recovery phase, a node's second failure during the watch is a loop.
+        if is_failure
+            && let Some(failed) = &mut self.driven.watched
+            && !failed.insert(node)
+        {
             let text =
                 format!("{name} keeps exiting, although the faults have ended: {}", exit.text);
             self.found(Verdict::violated("progress", "not ready", text));
@@ -268,6 +289,8 @@ impl State {
         self.count_exit(node, ruling.may_exit && is_failure);
 
         let delay = self.restart_delay(node, ruling);
+
+        // The recovery phase judges the exits that no fault explains.
         if !is_listed && !self.has_faults() {
             let at = Duration::from_nanos(kernel::now() + delay);
             let group = self.topology.group_name(node).to_owned();
@@ -281,7 +304,8 @@ impl State {
         Aftermath::Restart { delay, token: host.token }
     }
 
-    /// Updates a node's counts of exits. `is_failure` says that it may exit, but has had an error.
+    /// Updates a node's counts of exits. `is_failure` says that its policy allows the exit, but
+    /// that the exit was an error.
     fn count_exit(&mut self, node: NodeId, is_failure: bool) {
         let is_late = is_failure && !self.has_faults();
         let machine = &mut self.topology[node];
@@ -354,20 +378,26 @@ impl State {
         };
 
         // As in a shell, a signal's number is added to 128.
-        let (text, kind) = self.last_words(node, status.is_some_and(|status| status > 128));
+        let is_signal = status.is_some_and(|status| status > 128);
+        let LastWords { text, kind } = self.last_words(node, is_signal);
         let status_and_kind = format!("{} {kind}", how.trim_start_matches("with "));
         Exit { status, text: format!("{how}{hint}{text}"), kind: status_and_kind.trim_end().into() }
     }
 
-    /// Quotes the end of a node's output. Also returns the first words of the error in it. Old
-    /// lines do not explain a signal.
-    fn last_words(&mut self, node: NodeId, is_signal: bool) -> (String, String) {
+    /// Quotes the end of a node's output.
+    fn last_words(&mut self, node: NodeId, is_signal: bool) -> LastWords {
         let lines = self.last_lines(node);
-        match cause(&lines) {
-            Some((_, error)) => (quote(&lines), gist(error)),
-            None if is_signal => (quote(&lines), String::new()),
-            None => (quote(&control::last_output(self.topology[node].id)), String::new()),
+        if let Some((_, error)) = cause(&lines) {
+            return LastWords { text: quote(&lines), kind: gist(error) };
         }
+
+        // Older lines may explain why a program has chosen to exit, but not a signal.
+        let text = if is_signal {
+            quote(&lines)
+        } else {
+            quote(&control::last_output(self.topology[node].id))
+        };
+        LastWords { text, kind: String::new() }
     }
 
     /// Returns what a node's process has printed just before its exit.

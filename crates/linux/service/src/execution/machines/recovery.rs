@@ -28,7 +28,8 @@ impl SharedRun {
     }
 
     pub(crate) async fn healed(&self) {
-        self.await_recovery(true).await;
+        let awaits_backoff = true;
+        self.await_recovery(awaits_backoff).await;
     }
 
     /// Waits until the faults have ended and the machines have started. With `awaits_backoff`, also
@@ -47,7 +48,8 @@ impl SharedRun {
 
         let ready_at = {
             let State { input, topology, faults, .. } = &*self.state();
-            let case = input.case_as_run(&faults.plan).filter(|_| awaits_backoff);
+            let case = input.case_as_run(&faults.plan);
+            let case = if awaits_backoff { case } else { None };
             let retried_at = case.map(|case| case.heal_at + recovery_time(&case, &input.options));
             let started_at = topology.machines().map(|machine| machine.ready_at).max();
             retried_at.map(nanos).max(started_at)
@@ -109,7 +111,10 @@ pub(super) fn raise_stable_time(machine: &mut Machine, options: &Options) {
 fn stable_at(topology: &Topology) -> u64 {
     let times = topology.nodes().filter_map(|node| {
         let machine = &topology[node];
-        let stable_time = machine.stable_time.filter(|_| !topology.is_gone(node))?;
+        let stable_time = machine.stable_time?;
+        if topology.is_gone(node) {
+            return None;
+        }
         Some(if machine.up {
             machine.started_at + stable_time
         } else {

@@ -1,4 +1,10 @@
-//! The tokio runtime of a closure: its flavor, its load, and its end when a report needs its tasks.
+//! Runs the tokio runtime of a node that is a closure.
+//!
+//! A report on a stuck run lists each task's pending awaits, which show only when the task is
+//! dropped. For that, the run *dismantles* the node: it shuts the runtime down.
+//!
+//! tokio gives each task a *budget* of operations, after which it must yield. A busy node starts
+//! with most of it spent, so that its tasks yield where they would only under load.
 
 use crate::execution::findings::panics::{self, supervise};
 use crate::execution::state::SharedRun;
@@ -37,6 +43,7 @@ impl SharedRun {
         let runtime = panics::build(builder);
         let mut main = Box::pin(supervise(main));
 
+        // This is `None` if the node is dismantled, and otherwise has the result of `supervise`.
         let ended = runtime.block_on(poll_fn(|cx| {
             {
                 let own = &mut self.state().topology[node].runtime;
@@ -66,7 +73,8 @@ impl SharedRun {
 pub(in crate::execution) fn spend_budget(random: u64) {
     let cx = &mut Context::from_waker(Waker::noop());
 
-    // The budget cannot be read. But a unit that has made no progress restores it when dropped.
+    // The budget cannot be read, so spend all of it, but hold on to the last two units. A unit that
+    // is dropped without `made_progress` resets the budget to what it was before that unit.
     let mut last_units = [None, None];
     for _ in (0..BUDGET).take_while(|_| coop::has_budget_remaining()) {
         let Poll::Ready(unit) = coop::poll_proceed(cx) else { break };
@@ -76,6 +84,7 @@ pub(in crate::execution) fn spend_budget(random: u64) {
         }
     }
 
+    // Dropping the last unit leaves 1, and dropping the one before it leaves 2.
     let left = random % 3;
     for (restored, unit) in (1..).zip(last_units.into_iter().flatten()) {
         if restored != left {

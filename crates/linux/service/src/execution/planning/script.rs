@@ -1,5 +1,8 @@
-//! The faults and calls that the test's body asks for. They are not part of the case: the body
-//! makes them again in every run.
+//! Makes the calls and injects the faults that the test's body asks for.
+//!
+//! These are *scripted*. They are not part of the case, because the body makes them again in every
+//! run. A case's own faults are *generated*. A machine keeps the two kinds apart, so that the end
+//! of a generated pause does not end a scripted one.
 
 use crate::evidence::Fact;
 use crate::execution::calls::attempts::Attempts;
@@ -61,12 +64,14 @@ impl SharedRun {
             let workload = state.clients.script.clone().expect("a script has declared it");
             (Call { id, at: Duration::ZERO, client, to, op }, process, workload, give_up)
         };
+
         let number = self.begin(&call, process, &workload);
         let mut open = OpenCall { shared: self, call: &call, process, number, result: None };
         let result = timeout(give_up, Attempts::start(self, &workload, &call).outcome()).await;
         read(open.result.insert(result.unwrap_or_else(|_| Err(Failure::Info(NO_ANSWER.into())))))
     }
 
+    /// Applies a scripted action to a machine, including the start that follows a restart.
     pub(crate) fn act_on_machine(&self, node: NodeId, action: MachineAction) {
         self.state().act_on_machine(node, action);
         self.perform_deferred();
@@ -77,6 +82,7 @@ impl SharedRun {
         }
     }
 
+    /// Sets the latency from one node to another, or with `None` that of all links.
     pub(crate) fn set_latency(&self, link: Option<(NodeId, NodeId)>, latency: Duration) {
         let state = self.state();
         let link =
@@ -100,13 +106,16 @@ impl SharedRun {
             LinkAction::Repair => (EventKind::Lifted, format!("partition from {others}")),
             LinkAction::Release => (EventKind::Lifted, format!("hold of messages with {others}")),
         };
+
         state.note_scripted(what, node, text);
         if what == EventKind::Fault {
             let kind = if action == LinkAction::Hold { FaultKind::Delay } else { FaultKind::Cut };
-            state.note_injection(kind, &[], true);
+            let is_scripted = true;
+            state.note_injection(kind, &[], is_scripted);
         }
 
-        // Clients still reach an isolated node. But a lone server has only the test to lose.
+        // An isolated node stays connected to a test that is its own client. If it has no peers,
+        // though, that link is the only one to cut.
         let spares_tester = action == LinkAction::Cut && state.topology.has_peers();
         let spared = state.topology.tester().filter(|_| spares_tester);
         let is_meant = |other| peer.map_or(Some(other) != spared, |peer| peer == other);
@@ -125,12 +134,14 @@ impl SharedRun {
         let nodes = self.state().topology.nodes();
         for node in nodes {
             self.restore_name(node);
-            self.state().end_stalls(node, true);
+            let is_scripted = true;
+            self.state().end_stalls(node, is_scripted);
 
             let Scripted { is_stopped, is_paused, .. } = self.state().topology[node].scripted;
             let repairs = self.state().faults.scripted.repairs(node);
             for action in repairs {
-                self.act_on_links(node, None, action);
+                let any_peer = None;
+                self.act_on_links(node, any_peer, action);
             }
             if is_paused {
                 self.act_on_machine(node, MachineAction::Resume);
@@ -155,6 +166,7 @@ impl State {
         self.faults.scripted.outlasts_heal |= self.faults.is_healed();
     }
 
+    /// Traces the start or the end of a scripted fault, and returns the origin of its consequences.
     pub(in crate::execution) fn note_scripted(
         &mut self,
         what: EventKind,
@@ -169,6 +181,7 @@ impl State {
         self.faults.origins.add(origin)
     }
 
+    /// Stops, pauses or resumes a machine. For a restart, the caller then boots it.
     fn act_on_machine(&mut self, node: NodeId, action: MachineAction) {
         assert!(
             self.topology.tester() != Some(node),
@@ -179,9 +192,11 @@ impl State {
         machine.damage.needs_wipe |= action == MachineAction::Wipe;
         machine.damage.is_destroyed |= action == MachineAction::Wipe;
 
+        // `Resume` also ends stalled syncs. If it has only that to do, the trace shows no pause.
+        let is_scripted = true;
         let is_paused = machine.scripted.is_paused;
-        if action == MachineAction::Resume && !self.stalls(node, true).is_empty() {
-            self.end_stalls(node, true);
+        if action == MachineAction::Resume && !self.stalls(node, is_scripted).is_empty() {
+            self.end_stalls(node, is_scripted);
             if !is_paused {
                 return;
             }
@@ -198,23 +213,28 @@ impl State {
         };
         let origin = self.note_scripted(what, node, text.to_owned());
         if is_up && action == MachineAction::Pause {
-            self.note_injection(FaultKind::Pause, &[], true);
+            self.note_injection(FaultKind::Pause, &[], is_scripted);
         }
+
         let machine = &mut self.topology[node];
         if let MachineAction::Pause | MachineAction::Resume = action {
             machine.scripted.is_paused = is_up && action == MachineAction::Pause;
             control::pause(machine.id, machine.scripted.is_paused || machine.host.paused.is_some());
             return machine.allow_startup();
         }
+
+        // Every other action stops the machine. A new token cancels any start that is planned.
         machine.scripted.is_stopped = true;
         machine.host.paused = None;
         machine.host.boot = origin;
         machine.host.token += 1;
         machine.power = (action == MachineAction::CutPower).then_some(Loss::Part);
+
+        // A power loss also hits the unsynced writes of a machine that is down.
         if is_up || machine.power.is_some() {
             let kind =
                 if machine.power.is_some() { FaultKind::PowerLoss } else { FaultKind::Crash };
-            self.note_injection(kind, &[node], true);
+            self.note_injection(kind, &[node], is_scripted);
             self.kill(node, origin);
         }
     }
@@ -251,7 +271,8 @@ impl State {
         let found = events
             .find(|(_, event)| event.node == node && event.is_log() && event.text.contains(text));
         let (next, line) = match found {
-            // Several tasks may wait for one start.
+            // The script consumes its line. A wait for readiness does not, because several tasks
+            // may wait for one start.
             Some((index, event)) => {
                 (index + usize::from(by == Watcher::Script), Some(event.text.clone()))
             }

@@ -4,11 +4,14 @@
 //! so a fork server's snapshots form a stack. The top one ends at the first request that does not
 //! fit it, and the engine then asks again.
 
-use crate::execution::state::SharedRun;
 use crate::execution::state::order::{Order, SharedOrder};
+use crate::execution::state::{SharedRun, State};
 use crate::job::Server;
 use crate::protocol::{Reply, Snapshots};
 use kernel::{Forked, Paused};
+
+/// A time that has passed, so that the simulation offers no further snapshot.
+const NO_MORE_OFFERS: u64 = 0;
 
 /// Handles an offer of a snapshot. If it takes one, this returns once in each fork.
 ///
@@ -22,27 +25,50 @@ pub(in crate::execution) fn serve(
     let Some(shared) = SharedRun::current() else { return Ok(()) };
     // A thread may be waiting while it holds the lock.
     let Some(mut state) = shared.try_state() else { return Ok(()) };
+
     let is_start = state.binding.is_pending();
-    let is_prepared = paused.prepare();
-    if is_prepared.as_ref().is_ok_and(|is_prepared| *is_prepared) {
-        let now = paused.now();
-        while !fork(paused, server) {
-            let Some(next) = server.next_job().map(Order::new) else { paused.exit(false) };
-            if !state.fits(&next, now) {
-                let has_more = server.send(&Reply::Retry).is_ok();
-                paused.exit(has_more);
-            }
-            *order.lock() = next;
-        }
-        state.rebind(&order.lock(), now).into_iter().for_each(|at| paused.move_next_stop(at));
-        order.lock().job.deadline.into_iter().for_each(|time| paused.set_deadline(time));
+    let can_freeze = paused.prepare();
+    if let Ok(true) = can_freeze {
+        fork_for_each_job(paused, &mut state, order, server);
     }
+
+    // Ask for further offers only if they can succeed, and the run has learned its case.
     let knows_case = !is_start || state.binding.has_loaded;
     paused.offer_until(match order.lock().job.snapshots {
-        Some(Snapshots::Until(time)) if is_prepared.is_ok() && knows_case => time,
-        _ => 0,
+        Some(Snapshots::Until(time)) if can_freeze.is_ok() && knows_case => time,
+        _ => NO_MORE_OFFERS,
     });
-    is_prepared.map(drop).or_else(|error| if is_start { Err(error.to_string()) } else { Ok(()) })
+
+    match can_freeze {
+        Err(error) if is_start => Err(error.to_string()),
+        // A later snapshot only saves time, so the run goes on without it.
+        Err(_) | Ok(_) => Ok(()),
+    }
+}
+
+/// Freezes this process, and forks it for the current job and for each further one that fits.
+/// Returns only in the forks.
+fn fork_for_each_job(paused: &mut Paused, state: &mut State, order: &SharedOrder, server: &Server) {
+    let now = paused.now();
+    while !fork(paused, server) {
+        let Some(next) = server.next_job().map(Order::new) else {
+            let has_more = false;
+            paused.exit(has_more)
+        };
+        if !state.fits(&next, now) {
+            let has_more = server.send(&Reply::Retry).is_ok();
+            paused.exit(has_more);
+        }
+        *order.lock() = next;
+    }
+
+    let next_action = state.rebind(&order.lock(), now);
+    if let Some(at) = next_action {
+        paused.move_next_stop(at);
+    }
+    if let Some(deadline) = order.lock().job.deadline {
+        paused.set_deadline(deadline);
+    }
 }
 
 /// Runs the current order in a fork. Returns `true` in the fork, and `false` once it has ended.
@@ -50,8 +76,8 @@ fn fork(paused: &mut Paused, server: &Server) -> bool {
     let refuse = |why: String| server.send(&Reply::NoSnapshot(why)).is_ok();
     match paused.fork(|error| _ = refuse(error.to_string())) {
         Forked::Child => true,
-        Forked::Done(true) => false,
-        Forked::Done(false) => paused.exit(false),
+        Forked::Done(has_more) if has_more => false,
+        Forked::Done(has_more) => paused.exit(has_more),
         Forked::Failed(why) => paused.exit(refuse(why.to_owned())),
     }
 }
