@@ -3,8 +3,20 @@
 //! The simulation *plays* the test's body beside the adversary, and *concludes* with an outcome.
 //! Only then does the job's detail matter: it decides how much of the trace is prepared for a
 //! reader. So a run that is shown is the same as one that is not.
+//!
+//! - `config`: the kernel's settings for a case
+//! - `main_loop`: the *adversary*, the thread that performs the scheduled faults and other actions
+//! - `time_limit`: ends a run whose body is stuck
+//! - `report`: turns a run that has ended into its result
+//!
+//! A *job* is a case with the options for running it, and an *order* is the job that this process
+//! currently runs: a fork of a snapshot gets a new one.
 
-use super::faults::adversary::drive;
+mod config;
+mod main_loop;
+mod report;
+mod time_limit;
+
 use super::faults::{preemptions, probes};
 use super::findings::evidence::assumptions;
 use super::findings::limits;
@@ -16,37 +28,25 @@ use super::solo;
 use super::state::export::Export;
 use super::state::liveness::Answers;
 use super::state::order::{Order, SharedOrder};
-use super::state::trace::RunEvent;
 use super::state::{Body, SharedRun, State};
-use super::story::details::merge_calls;
-use super::story::fault_names::struck;
-use super::story::json::describe_json;
-use super::story::messages::{Decoded, commit_times, decode};
-use super::story::transactions::join_transactions;
-use super::story::{logs, stuck};
+use super::story::stuck;
 use crate::evidence::{Evidence, Fact, Variation};
 use crate::job::{Job, Server};
 use crate::protocol::{Detail, Patience, Ran, Shown};
-use crate::scenario::anchors::Insight;
-use crate::scenario::config::{Rule, Settings};
-use crate::scenario::{roles, starts, sweep, variations, vary};
+use crate::scenario::{variations, vary};
 use checkers::{Anomaly, Verdict};
-use explorer::engine::Scheduled;
-use explorer::{Outcome, Record};
-use kernel::{Config, control};
+use config::configure;
+use explorer::Outcome;
+use kernel::control;
+use report::{halted, report};
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::task::Poll;
-use std::time::Duration;
 use tokio::runtime::Builder;
 use world::{FaultKind, Faults};
-
-/// How many times the test's body may wake up after the default time limit, before it counts as
-/// stuck.
-const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 
 /// The nanoseconds after its trace's end in which a node may still react to a client's hang-up.
 const LAST_DROP_TIME: u64 = 1_000_000_000;
@@ -75,6 +75,7 @@ struct Ended {
     effects: Vec<kernel::Effect>,
 }
 
+/// Runs the simulation and builds its result, which may still contain secrets.
 fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
     let order = SharedOrder::new(Order::new(job));
     let config = configure(&order.lock().job, &shown);
@@ -99,6 +100,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         refusal = refusal.take().or(served.and_then(Result::err));
     });
 
+    // Listing the stuck tasks drops a runtime, which may halt the simulation after its outcome.
     let is_dismantled = |ended: &Ended| {
         ended.shared.state().topology.machines().any(|machine| machine.runtime.is_dismantled)
     };
@@ -107,7 +109,9 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     };
 
     let needs_inputs = is_cold && (has_sources || !ended.outcome.verdict.holds());
-    ended.inputs.retain(|_, _| needs_inputs);
+    if !needs_inputs {
+        ended.inputs.clear();
+    }
     Ran { refusal, ..report(ended, &order, &package) }
 }
 
@@ -122,6 +126,7 @@ fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: boo
     #[expect(unsafe_code, reason = "a solo body runs on a thread of its own")]
     // SAFETY: `body` outlives `run_unmasked`, in which the simulation starts and ends.
     let body = unsafe { shared.run_body(body) };
+
     let checked = async {
         let verdict = body.await;
         shared.make_final_checks(&verdict).await;
@@ -137,7 +142,9 @@ fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: boo
     let inputs = control::program_inputs();
     let mut guard = shared.state();
     let state = &mut *guard;
-    calls.iter().for_each(|call| state.trace.hash(call));
+    for call in &calls {
+        state.trace.hash(call);
+    }
 
     let outcome = conclude(state, verdict);
     let evidence = state.take_evidence();
@@ -160,158 +167,6 @@ fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: boo
 
     drop(guard);
     Ended { shared, outcome, evidence, calls, inputs, lookups, effects }
-}
-
-/// Gives a run that is over its whole case. Returns what the scheduler has chosen, if it had one.
-fn finish_case(state: &mut State, order: &SharedOrder) -> Option<Scheduled> {
-    state.bind_for_report();
-    order.lock().draft.as_ref()?.scheduled_case(state)
-}
-
-/// Returns the result of a run that the kernel has stopped.
-fn halted(order: &SharedOrder, halt: &kernel::Halt) -> Ran {
-    let scheduled = SharedRun::current().and_then(|run| finish_case(&mut *run.try_state()?, order));
-    let setting = if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
-    let why = halt.to_string().replace("deadline_s", setting);
-    Ran { scheduled, ..Outcome::unknown(why).into() }
-}
-
-/// Returns the result of a run that has ended, with the detail that its job asks for.
-fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> Ran {
-    let detail = order.lock().job.detail;
-    let state = &mut *ended.shared.state();
-    let scheduled = finish_case(state, order);
-    let struck = struck(&state.trace, &state.input, &state.topology);
-
-    // The sweep names its steps from a run without faults.
-    let is_plan =
-        detail == Detail::Data && struck.is_empty() && state.input.case().is_some_and(sweep::has);
-    let Decoded { exchanges, names } = match detail == Detail::Sources || is_plan {
-        true => decode(&mut state.trace, &state.topology),
-        false => Decoded::default(),
-    };
-
-    let mut record = Record::default();
-    let mut drift = Vec::new();
-    let mut insight = Insight::default();
-    if detail != Detail::Outcome {
-        record.missed = state.faults.plan.missed().cloned().collect();
-        record.drawn = std::mem::take(&mut state.trace.drawn);
-        drift = find_drift(state);
-        insight = Insight {
-            names,
-            survey: std::mem::take(&mut state.trace.survey),
-            commits: commit_times(&exchanges),
-            ..state.insight(std::mem::take(&mut ended.effects), &ended.outcome.verdict)
-        };
-    }
-
-    let mut events = match detail {
-        Detail::Outcome => Vec::new(),
-        Detail::Data => state.take_data(),
-        Detail::Calls => {
-            let mut events = take_with_logs(state, None);
-            merge_calls(&state.topology, &ended.calls, &mut events);
-            events
-        }
-        Detail::Sources => {
-            describe_json(&mut state.trace);
-            let mut events = take_with_logs(state, Some(package));
-            join_transactions(&state.input, &state.topology, &mut events, &insight.effects);
-            state.annotate(&mut events, &ended.outcome.verdict, &ended.lookups);
-            events
-        }
-    };
-    let payloads =
-        (0..).zip(&mut events).filter_map(|(index, event)| Some((index, event.data.take()?)));
-    let payloads = payloads.collect();
-    record.events = events.into_iter().map(|event| event.trace).collect();
-
-    // An abandoned run must leave the directory to its repeat.
-    let needs_late_clients = state.binding.needs_late_clients;
-    let export = state.findings.export.as_ref().filter(|_| !needs_late_clients);
-    let inputs = ended.inputs.into_iter();
-    Ran {
-        outcome: ended.outcome,
-        evidence: ended.evidence,
-        observed: std::mem::take(&mut state.driven.recovery.observed),
-        liveness: std::mem::take(&mut state.clients.answers.found),
-        log: std::mem::take(&mut state.driven.log),
-        struck,
-        exchanges,
-        horizon: None,
-        record,
-        payloads,
-        insight,
-        drift,
-        scheduled,
-        inputs: inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect(),
-        refusal: None,
-        needs_late_clients,
-        exported: export.map(|export| export.write(&state.topology)),
-    }
-}
-
-/// Describes the parts of a saved case that no longer fit its test.
-fn find_drift(state: &State) -> Vec<String> {
-    let mut drift = state.missed_service_faults();
-    if let Some(case) = state.input.case() {
-        drift.extend(vary::drift(&case.nodes, state.input.varied()));
-        drift.extend(roles::drift(case, &state.input.options));
-    }
-    drift
-}
-
-/// Takes the events, with the machines' logs. With `package`, they get its source lines.
-fn take_with_logs(state: &mut State, package: Option<&Path>) -> Vec<RunEvent> {
-    let machines: Vec<_> = state.topology.kernel_ids().collect();
-    let panics = std::mem::take(&mut state.trace.panics);
-    let mut events = logs::merge(state.take_events(package), panics, &machines);
-    limits::warn_of_stray_writes(&state.findings, &state.input, &mut events);
-    events
-}
-
-/// Returns the settings with which the kernel starts a job.
-fn configure(
-    Job { case, options, detail, deadline, snapshots, .. }: &Job,
-    shown: &Shown,
-) -> Config {
-    let start = starts::of(case);
-    let settings = Settings::of(&case.nodes);
-    let (network, sync) = match options.client_kind.is_system() || start.is_some() {
-        true => Default::default(),
-        false => (case.network.clone(), case.sync),
-    };
-    Config {
-        seed: start.and_then(|start| start.seed).unwrap_or(case.seed.0),
-        network,
-        sync,
-        call_time: settings.call_time_ns.map(|time| Duration::from_nanos(time.into())),
-        deadline: *deadline,
-        backtraces: *detail == Detail::Sources,
-        snapshots: snapshots.is_some(),
-        // Only a run under a debugger has no deadline.
-        real_threads: deadline.is_none(),
-        // A system's masks grow during its run, and its programs cost far more than the texts.
-        defers_texts: !options.client_kind.is_system() && settings.follows(Rule::DeferredTexts),
-        logs_effects: true,
-        logs_locked_reads: options.requests.is_some() && settings.follows(Rule::LockedReads),
-        echo: shown.echo,
-        strace: shown.strace.clone(),
-        mask: Secrets::for_kernel(options),
-        label_mask: Some(Secrets::for_labels(options, settings)),
-        is_old_case: !settings.follows(Rule::StableLabels),
-        exact_sleeps: !settings.follows(Rule::TimerSlack),
-        growing_slack: !settings.follows(Rule::SingleSlack),
-        lacks_aio: !settings.follows(Rule::Aio),
-        blocking_aio: !settings.follows(Rule::QueuedAio),
-        lacks_aio_probes: !settings.follows(Rule::AioProbes),
-        steps_each_round: !settings.follows(Rule::WholeStrings),
-        locks_only_files: !settings.follows(Rule::LocksOnPipes),
-        date: settings.start_date(options.resumes_at),
-        unsimulated: options.unsimulated,
-        ..Config::default()
-    }
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.
@@ -352,7 +207,9 @@ fn collect_facts(state: &mut State, ended_at: u64) {
             kernel::Point::Site(_) => &[Fact::Stepped],
             kernel::Point::Instruction(..) => &[Fact::Stepped, Fact::SingleStepped],
         };
-        facts.iter().for_each(|fact| findings.add(fact.clone()));
+        for fact in facts {
+            findings.add(fact.clone());
+        }
     }
     trace.survey = preemptions::survey(input, topology, findings);
     if topology.tester().is_some() {
@@ -380,6 +237,8 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     let State { input, clients, trace, findings, .. } = state;
     let verdict = trace.final_verdict().or(findings.take_verdict()).unwrap_or(of_body);
 
+    // Nodes that are closures share statics, which real processes would not. A violation that this
+    // has caused is unknown instead, and so is one that the final checks only suspect.
     let mut verdict = limits::discount_statics(findings, verdict);
     if let Some(suspicion) = &clients.answers.found.suspicion
         && let unknown @ Verdict::Unknown(_) =
@@ -419,7 +278,7 @@ pub(super) fn play(
     kernel::on_busy_read(runtimes::spend_budget);
 
     let adversary = shared.clone();
-    kernel::start(kernel::Id(0), move || drive(&adversary));
+    kernel::start(kernel::Id(0), move || main_loop::drive(&adversary));
     let supervisor = shared.clone();
     kernel::start(kernel::Id(0), move || supervisor.supervise());
 
@@ -432,6 +291,9 @@ pub(super) fn play(
                 return Poll::Ready(verdict);
             }
             panics::wake_on_failure(cx.waker());
+
+            // `Holds` is a placeholder here. The panic, or the finding that has made `enough` true,
+            // takes precedence over the body's verdict.
             let enough = enough(shared) || panics::has_failed();
             if enough { Poll::Ready(Verdict::Holds) } else { shared.wait(cx) }
         })
@@ -441,6 +303,9 @@ pub(super) fn play(
     SharedRun::set_current(None);
 
     let verdict = panics::take_panic(&mut shared.state()).or(played.ok().flatten());
+
+    // The machines were paused in overtime, so whatever the body has concluded says nothing about
+    // them. A body that is stuck has a finding, which takes precedence over this.
     if shared.state().findings.is_in_overtime() {
         let why =
             "the test's body was still waiting at the time limit: set a longer `finish_timeout`";
@@ -477,16 +342,5 @@ impl SharedRun {
         if let Some(anomaly) = failure_of(verdict, &mut self.state().clients.answers) {
             anomaly.message += &(tasks.unwrap_or_default() + &statics);
         }
-    }
-
-    /// Makes the body's runtime end the run if it keeps waking up after the time limit.
-    pub(super) fn count_overtime(&self, runtime: &mut Builder) {
-        let shared = self.clone();
-        runtime.on_thread_unpark(move || {
-            let state = &mut *shared.state();
-            if state.findings.count_wakeup() == Some(MAX_OVERTIME_WAKEUPS) {
-                state.give_up();
-            }
-        });
     }
 }

@@ -1,10 +1,14 @@
-//! The clients. Each runs its share of the case's calls, on its own machine.
+//! Runs the clients. Each makes its share of the case's calls, on its own machine.
+//!
+//! The *history* records the start and the end of each call for the checkers. There, a *process*
+//! has at most one open operation, so a client gets a new process id after an unknown outcome. A
+//! client *gives up* on a call after the case's timeout. The *heal* ends all faults.
 
 use super::attempts::{Attempts, Stragglers};
 use crate::connections;
 use crate::evidence::{Fact, Variation};
 use crate::execution::findings::panics::block_on;
-use crate::execution::state::agenda::Due;
+use crate::execution::state::agenda::{CountFrom, Due, Moment};
 use crate::execution::state::{SharedRun, State};
 use crate::workload::{Answered, Failure, Lines, Workload};
 use checkers::Verdict;
@@ -34,6 +38,14 @@ const REPLY_TIME: u64 = 5_000_000;
 const HANG_TIME: u64 = 500_000_000;
 /// The shortest time between two looks for a request that another task of a client sends.
 const SEND_POLL: Duration = Duration::from_millis(1);
+
+/// A fault that crashes a client during a call.
+#[derive(Clone, Copy)]
+struct ClientCrash {
+    /// The fault's id.
+    fault: u32,
+    after: Duration,
+}
 
 /// How a call has ended, as far as that shows whether its server works.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -86,11 +98,13 @@ impl SharedRun {
 
     /// Runs the clients until all have finished.
     pub(crate) async fn work(&self, workload: Workload) {
+        // A run that shares its start with other cases learns its own case now.
         if self.state().binding.is_pending() && self.await_clients().await {
             self.bind();
         } else {
             self.offer_before_clients();
         }
+
         let clients = {
             let mut state = self.state();
             assert!(
@@ -106,10 +120,14 @@ impl SharedRun {
                 state.found(Verdict::Unknown(HEALS_FIRST.into()));
             }
             state.start_workload(workload);
+
+            // The first run has no case, and starts no client. It counts one anyway, so that the
+            // wait below lasts until the run ends.
             let clients = state.input.case().map(|case| case.clients.count);
             state.clients.working = clients.unwrap_or(1).into();
             clients.unwrap_or(0)
         };
+
         for client in 0..clients {
             let machine = self.state().topology.clients()[usize::from(client)];
             let shared = self.clone();
@@ -122,6 +140,7 @@ impl SharedRun {
 
     /// Waits until a client's next call is due. Returns `None` if it has no more.
     pub(in crate::execution) async fn next_call(&self, client: u16) -> Option<Call<Data>> {
+        // Without `exact_calls`, a client takes its next call early, and sleeps in its own runtime.
         if !self.state().input.settings().exact_calls {
             let call = self.state().clients.queues.pop(client)?;
             sleep(Duration::from_nanos(nanos(call.at).saturating_sub(kernel::now()))).await;
@@ -146,13 +165,15 @@ impl SharedRun {
             };
             (case.clients.give_up, workload.clone())
         };
+
         let mut process = u32::from(id);
         let mut stragglers = Stragglers::default();
         while let Some(call) = stragglers.beside(self.next_call(id)).await {
-            let crash = self.crash_in(call.id).filter(|(_, after)| *after < give_up);
+            let crash = self.crash_in(call.id).filter(|crash| crash.after < give_up);
             let number = self.begin(&call, process, &workload);
             let start = kernel::now();
-            let is_calm = self.state().faults.is_healed();
+            let began_after_heal = self.state().faults.is_healed();
+
             let mut attempts = Attempts::start(&self, &workload, &call);
             let outcome = self.await_outcome(&call, attempts.outcome(), crash, give_up);
             let result = if let Some(result) = stragglers.beside(outcome).await {
@@ -160,6 +181,8 @@ impl SharedRun {
                 result
             } else {
                 drop(attempts);
+
+                // A client that crashes loses its earlier attempts and its connections too.
                 if crash.is_some() {
                     stragglers = Stragglers::default();
                     connections::close_idle();
@@ -167,11 +190,13 @@ impl SharedRun {
                 }
                 Err(Failure::Info(NO_ANSWER.into()))
             };
-            self.state().note_ending(&call, Ending::of(&result, start), is_calm);
+
+            self.state().note_ending(&call, Ending::of(&result, start), began_after_heal);
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);
             self.state().finish_call(call.id, is_answered);
         }
+
         stragglers.join().await;
         connections::close_idle();
         let mut state = self.state();
@@ -184,13 +209,16 @@ impl SharedRun {
         &self,
         call: &Call<Data>,
         outcome: impl Future<Output = Answered>,
-        crash: Option<(u32, Duration)>,
+        crash: Option<ClientCrash>,
         give_up: Duration,
     ) -> Option<Answered> {
-        let Some((fault, after)) = crash.filter(|_| self.state().input.settings().hangs_up_early)
-        else {
-            return timeout(crash.map_or(give_up, |(_, after)| after), outcome).await.ok();
+        let Some(ClientCrash { fault, after }) = crash else {
+            return timeout(give_up, outcome).await.ok();
         };
+        // The delay counts from the start of the call, or with this setting from its request.
+        if !self.state().input.settings().hangs_up_early {
+            return timeout(after, outcome).await.ok();
+        }
 
         // The outcome is polled first, so that a request which it sends is seen at once.
         let mut outcome = pin!(outcome);
@@ -211,19 +239,20 @@ impl SharedRun {
         result
     }
 
-    /// Returns the id and the delay of the fault that crashes this call's client, if it has one.
-    fn crash_in(&self, id: u32) -> Option<(u32, Duration)> {
+    /// Returns the fault that crashes this call's client, if it has one.
+    fn crash_in(&self, id: u32) -> Option<ClientCrash> {
         let plan = &mut self.state().faults.plan;
         let mut faults = plan.of_call(id).into_iter();
         let (index, after) = faults.find_map(|index| match plan.fault(index).kind {
             Kind::ClientCrash { after } => Some((index, after)),
             _ => None,
         })?;
+
         if plan.is_called_off(index) {
             return None;
         }
         plan.strike(index);
-        Some((plan.fault(index).id, after))
+        Some(ClientCrash { fault: plan.fault(index).id, after })
     }
 
     /// Records the start of a call, and arms the faults that count from it. Returns its number.
@@ -245,7 +274,7 @@ impl SharedRun {
         {
             control::rekey_links(*client, call.id.into());
         }
-        state.arm(Some(Origin::Call(call.id)), None);
+        state.arm(CountFrom::Call(call.id));
         state.set_breakpoints(call.id);
 
         let text = (workload.show)(&call.op).unwrap_or_default();
@@ -255,7 +284,7 @@ impl SharedRun {
         state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
         state.clients.record(call, process, number, What::Invoke(call.op.clone()));
         state.plan_service_faults(Some(call.id));
-        state.reach(Origin::Call(call.id), false);
+        state.reach(Origin::Call(call.id), Moment::Start);
         number
     }
 
@@ -266,11 +295,11 @@ impl SharedRun {
         call: &Call<Data>,
         process: u32,
         number: u32,
-        told: Answered,
+        result: Answered,
     ) -> u32 {
         let mut state = self.state();
-        state.clients.end_operation(told.is_ok());
-        let (kind, what, text) = match told {
+        state.clients.end_operation(result.is_ok());
+        let (kind, what, text) = match result {
             Ok((ret, text)) => (EventKind::Ok, What::Ok(ret), text),
             Err(Failure::Fail(why)) => (EventKind::Fail, What::Fail(why.clone().into()), why),
             Err(Failure::Info(why)) => (EventKind::Info, What::Info, why),
@@ -289,18 +318,21 @@ impl SharedRun {
         state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
         state.check_availability(node, call.id, (kind != EventKind::Ok).then_some(&about.1));
         state.clients.record(call, process, number, what);
-        state.reach(Origin::Call(call.id), true);
+        state.reach(Origin::Call(call.id), Moment::End);
         next
     }
 }
 
 impl State {
-    /// Records whether a call's server has answered. `is_calm` is whether the call has begun after
-    /// the heal.
-    fn note_ending(&mut self, call: &Call<Data>, ending: Ending, is_calm: bool) {
+    /// Records whether a call's server has answered, for the final checks. Only a call that began
+    /// after the heal counts as hung, because a fault explains any other.
+    fn note_ending(&mut self, call: &Call<Data>, ending: Ending, began_after_heal: bool) {
         match ending {
             Ending::Answered => self.clients.answers.add(call.to, call.id, self.faults.is_healed()),
-            _ => self.clients.answers.add_silence(call.id, is_calm && ending == Ending::Hung),
+            _ => self
+                .clients
+                .answers
+                .add_silence(call.id, began_after_heal && ending == Ending::Hung),
         }
     }
 
@@ -320,6 +352,7 @@ impl State {
         }
     }
 
+    /// Queues a call for its client, and schedules the wakeups at which it may be due.
     pub(in crate::execution) fn plan_call(&mut self, call: Call<Data>) {
         if self.input.settings().exact_calls {
             for at in [nanos(call.at)].into_iter().chain(self.input.wait_limit(&call)) {

@@ -16,6 +16,7 @@
 
 use super::{Driver, Written, workload};
 use crate::execution::state::SharedRun;
+use crate::execution::state::agenda::Moment;
 use crate::scenario::config::Rule;
 use crate::scenario::roles::{self, Assignment};
 use crate::workload::Failure;
@@ -142,8 +143,8 @@ impl CallsHandle<'_> {
         state.clients.queues.finish(call, is_answered);
 
         // Faults and other calls can be timed from this call's start or end, so signal both.
-        for has_ended in [false, true] {
-            state.reach(Origin::Call(call), has_ended);
+        for moment in [Moment::Start, Moment::End] {
+            state.reach(Origin::Call(call), moment);
         }
     }
 

@@ -15,6 +15,7 @@
 //! *story* is the account of a run that the user reads, with a *column* for each participant.
 
 use super::{Driver, generated};
+use crate::execution::state::driven::RunningCommand;
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::starts;
 use kernel::control;
@@ -146,8 +147,7 @@ impl ClientsHandle<'_> {
 
         // A client has loaded once it has exited, stopped at its gate, or blocked on a report.
         let is_loading = |client: &u16| {
-            let is_running = self.shared.state().driven.running.contains(&Some(*client));
-            is_running && !control::awaits_harness(self.driver.machine(Some(*client)))
+            self.is_running(*client) && !control::awaits_harness(self.driver.machine(Some(*client)))
         };
         let started = tokio::time::Instant::now();
         while started.elapsed() < MAX_LOAD_TIME {
@@ -162,6 +162,7 @@ impl ClientsHandle<'_> {
         if start.is_some_and(|start| start.only_loads)
             && loading.into_iter().any(|client| self.has_worked(client))
         {
+            // This ends the run. The engine repeats it with clients that start after the binding.
             self.shared.state().binding.needs_late_clients = true;
             return std::future::pending().await;
         }
@@ -177,13 +178,16 @@ impl ClientsHandle<'_> {
         self.shared.state().binding.loading.push(client);
     }
 
+    fn is_running(self, client: u16) -> bool {
+        self.shared.state().driven.running.contains(&RunningCommand::Client(client))
+    }
+
     /// Returns whether a client may have done more than load by the end of a shared start.
     fn has_worked(self, client: u16) -> bool {
         let machine = self.driver.machine(Some(client));
 
         // A client that has exited, or sleeps, may never ask for anything that its case decides.
-        let is_running = self.shared.state().driven.running.contains(&Some(client));
-        let needs_case = is_running && control::awaits_harness(machine);
+        let needs_case = self.is_running(client) && control::awaits_harness(machine);
 
         // Threads that have finished may have raced. Those of a runtime such as Go's stay, and a
         // single one is usually a lookup of a name, as in curl.

@@ -12,8 +12,10 @@ use super::Driver;
 use crate::container::Container;
 use crate::evidence::judge::Role;
 use crate::execution::findings::panics::block_on;
+use crate::execution::machines::jobs::JobOutput;
 use crate::execution::state::SharedRun;
 use crate::execution::state::contained::Contained;
+use crate::execution::state::driven::RunningCommand;
 use kernel::{Program, control};
 use node::NodeId;
 use std::os::fd::{AsRawFd as _, OwnedFd};
@@ -92,11 +94,11 @@ impl CommandsHandle<'_> {
         /// A guard that marks the command as ended, even if this future is cancelled.
         struct Running<'a> {
             shared: &'a SharedRun,
-            client: Option<u16>,
+            command: RunningCommand,
         }
         impl Drop for Running<'_> {
             fn drop(&mut self) {
-                self.shared.state().driven.running.retain(|other| *other != self.client);
+                self.shared.state().driven.running.retain(|other| *other != self.command);
             }
         }
 
@@ -105,10 +107,12 @@ impl CommandsHandle<'_> {
             self.take_role(role);
         }
 
-        self.shared.state().driven.running.push(client);
-        let _running = Running { shared: self.shared, client };
-        let is_quiet = false;
-        self.shared.run_job(self.driver.machine(client), &self.program(command), is_quiet).await
+        let running = client.map_or(RunningCommand::Final, RunningCommand::Client);
+        self.shared.state().driven.running.push(running);
+        let _running = Running { shared: self.shared, command: running };
+        self.shared
+            .run_job(self.driver.machine(client), &self.program(command), JobOutput::Logged)
+            .await
     }
 
     /// Starts a task on a client's machine, so that the faults of that client's links hit it.
@@ -136,8 +140,7 @@ impl CommandsHandle<'_> {
         let stdout = streams[1].as_raw_fd();
         let program = Program::new(command, &self.shared.folder(on)).with_streams(stdin, stdout);
         let machine = self.shared.state().topology.kernel_id(on);
-        let is_quiet = false;
-        self.shared.run_job(machine, &program, is_quiet).await
+        self.shared.run_job(machine, &program, JobOutput::Logged).await
     }
 
     /// Runs a command to its end as a machine's program. It starts again if a fault kills it.
@@ -147,6 +150,9 @@ impl CommandsHandle<'_> {
             let program = {
                 let mut state = self.shared.state();
                 state.topology[node].note_start();
+
+                // `is_job_running` is `None` until the first attempt, and then says whether one is
+                // running.
                 let is_first_attempt = state.topology[node].is_job_running.replace(true).is_none();
                 if is_first_attempt {
                     state.plan_early_crashes(node);
@@ -155,8 +161,7 @@ impl CommandsHandle<'_> {
                 state.topology[node].program(command).as_init()
             };
 
-            let is_quiet = false;
-            let output = self.shared.run_job(machine, &program, is_quiet).await;
+            let output = self.shared.run_job(machine, &program, JobOutput::Logged).await;
             control::crash(machine);
 
             // A fault that kills the command clears the flag. If it is still set, the command has
@@ -171,14 +176,12 @@ impl CommandsHandle<'_> {
 
     /// Like `Machine::exec`, without a line in the story. Returns `None` if the machine is down.
     pub async fn exec_on(self, node: NodeId, command: &Command) -> Option<Output> {
-        let is_quiet = false;
-        self.shared.exec_on(node, command, is_quiet).await.ok()
+        self.shared.exec_on(node, command, JobOutput::Logged).await.ok()
     }
 
     /// Like [`exec_on`](Self::exec_on), but the output stays out of the story.
     pub async fn exec_quietly(self, node: NodeId, command: &Command) -> Option<Output> {
-        let is_quiet = true;
-        self.shared.exec_on(node, command, is_quiet).await.ok()
+        self.shared.exec_on(node, command, JobOutput::Quiet).await.ok()
     }
 
     /// Runs a command of the workload, whose output stays out of the story. Also returns what it
@@ -200,8 +203,8 @@ impl CommandsHandle<'_> {
     async fn record(self, client: Option<u16>, program: &Program) -> Recorded {
         // Start with an empty transcript.
         self.take_transcripts(client);
-        let is_quiet = true;
-        let output = self.shared.run_job(self.driver.machine(client), program, is_quiet).await;
+        let output =
+            self.shared.run_job(self.driver.machine(client), program, JobOutput::Quiet).await;
         Recorded { output, connections: self.take_transcripts(client) }
     }
 

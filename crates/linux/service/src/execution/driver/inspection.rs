@@ -17,10 +17,37 @@ use std::io;
 use std::process::{Command, ExitStatus};
 use std::task::Poll;
 use std::time::Duration;
-use world::parts::nanos;
+use world::parts::{Act, nanos};
 
 /// The time of an inspection that begins only when the case has ended.
 const AT_END: u64 = u64::MAX;
+
+/// For this long after an inspection begins, nothing arrives on the connections that were open. A
+/// query then sees their transactions as they were, although it takes virtual time itself.
+const STANDSTILL: Duration = Duration::from_millis(500);
+
+/// Begins the inspection, if its time has come. No further fault or call then starts.
+pub(in crate::execution) fn begin_if_due(state: &mut State, now: u64) {
+    let is_due = matches!(state.driven.inspection, Some(Inspection::At(at)) if at <= now);
+    if !is_due {
+        return;
+    }
+    state.driven.inspection = Some(Inspection::Begun);
+
+    // Faults in progress still end, so that a crashed machine comes back.
+    state.cancel_faults();
+    state
+        .agenda
+        .cancel(|due| !matches!(due, Due::Act(Act::Lift(_) | Act::Boot { .. } | Act::Heal)));
+    for client in state.topology.clients() {
+        let is_paused = true;
+        control::pause(*client, is_paused);
+    }
+
+    control::heal_network();
+    control::hold_connections(nanos(STANDSTILL));
+    state.notify();
+}
 
 /// Checks that the case has reached the planned moment, and that the machine is up then.
 fn check_inspectable(state: &State, node: NodeId) -> io::Result<()> {
@@ -91,7 +118,7 @@ impl InspectionHandle<'_> {
             check_inspectable(&state, node)?;
 
             // An inspection without a time has not begun yet, so begin it now.
-            state.inspect_if_due(AT_END);
+            begin_if_due(&mut state, AT_END);
 
             // A fault may have paused the machine.
             let machine = state.topology.kernel_id(node);

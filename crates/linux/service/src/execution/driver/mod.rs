@@ -33,7 +33,7 @@ mod clients;
 mod commands;
 mod evidence;
 mod faults;
-mod inspection;
+pub(super) mod inspection;
 mod machines;
 mod members;
 mod network;

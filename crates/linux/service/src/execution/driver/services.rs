@@ -7,6 +7,7 @@
 
 use super::Driver;
 use crate::evidence::recovery::LIMIT;
+use crate::execution::machines::jobs::JobOutput;
 use crate::execution::machines::readiness::ready_timeout;
 use crate::execution::state::SharedRun;
 use crate::lifecycle::{HealthTimes, Lifecycle, Rules, Status};
@@ -130,8 +131,7 @@ impl ServicesHandle<'_> {
 
     /// Runs a health check once. The error says how it has failed.
     async fn probe(self, node: NodeId, command: &Command, limit: Duration) -> Result<(), String> {
-        let is_quiet = true;
-        match timeout(limit, self.shared.exec_on(node, command, is_quiet)).await {
+        match timeout(limit, self.shared.exec_on(node, command, JobOutput::Quiet)).await {
             Ok(Ok(output)) if output.status.success() => Ok(()),
             Ok(Ok(output)) => {
                 Err(format!("its health check ends with {}", describe_output(&output)))

@@ -1,8 +1,12 @@
-//! Tells the kernel which system calls and packets trigger a case's faults, and carries out the
-//! case's power losses.
+//! Sets up the faults at system calls and on packets, and carries out the case's power losses.
+//!
+//! Such a fault is placed by a count, as in "the third write after call 7 starts". When that count
+//! begins, the fault is *armed*: the kernel gets a trigger for it. A power loss discards some of
+//! the writes that were not synced, and the trace lists what has become of each.
 
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
+use crate::execution::state::agenda::CountFrom;
 use crate::execution::state::trace::LostEvent;
 use crate::scenario::anchors;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
@@ -14,7 +18,7 @@ use world::parts::{Lost, Syscall, Tag, nanos};
 use world::{Address, EventKind, Kind, Origin, Place};
 
 impl State {
-    /// Sets up the disks.
+    /// Gives each machine the file system behavior that the case has chosen for it.
     pub(in crate::execution) fn set_disks(&self) {
         let nodes = self.input.configs();
         for (machine, Config { choices, .. }) in self.topology.machines().zip(nodes) {
@@ -23,16 +27,28 @@ impl State {
         }
     }
 
-    /// Arms the faults whose count of system calls starts at `origin`. If `only` is given, arms
-    /// just the faults of that node.
-    pub(in crate::execution) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
-        let Some(case) = self.input.case().filter(|_| !self.faults.are_over()) else { return };
+    /// Arms the faults whose count of system calls or packets begins now.
+    pub(in crate::execution) fn arm(&self, count_from: CountFrom) {
+        let Some(case) = self.input.case() else { return };
+        if self.faults.are_over() {
+            return;
+        }
+
+        let origin = match count_from {
+            CountFrom::Start => None,
+            CountFrom::Call(id) => Some(Origin::Call(id)),
+            CountFrom::Fault { origin, .. } => Some(origin),
+        };
+        let only = if let CountFrom::Fault { node, .. } = count_from { Some(node) } else { None };
         let is_due = |start: Option<Origin>, node: NodeId| {
+            // A count from a node's first boot is one from the start of the run.
             start.filter(|start| !matches!(start, Origin::Boot(_))) == origin
                 && only.is_none_or(|only| only == node)
         };
+
         for (index, fault) in case.faults.iter().enumerate() {
             match fault.place {
+                // An anchor replaces the fault's own place.
                 _ if anchors::find(case, Origin::Fault(fault.id)).is_some() => {}
                 Place::Effect { edge, node, ref effect, origin, nth } if is_due(origin, node) => {
                     let Some(machine) = self.topology.get(node) else { continue };
@@ -52,6 +68,7 @@ impl State {
                 _ => {}
             }
         }
+
         for (machine, node) in self.topology.machines().zip(&case.nodes) {
             for &PlacedError { since_call, syscall, nth, error } in &node.choices.io_errors {
                 if since_call.map(Origin::Call) == origin {
@@ -68,6 +85,8 @@ impl State {
     pub(in crate::execution) fn loss(&self, node: NodeId, cause: Origin, usual: Loss) -> Loss {
         let Some(case) = self.input.case() else { return usual };
         let is_generated = case.faults.iter().any(|fault| Origin::Fault(fault.id) == cause);
+
+        // The group has lost all the data that `may_lose` allows, so this loses no write.
         if is_generated && self.topology.is_protected(node) {
             return Loss::ByFile(Vec::new());
         }
@@ -98,41 +117,50 @@ impl State {
             return;
         }
         self.catch_up();
+
         let mut counts = BTreeMap::<String, u32>::new();
         for write in writes {
-            let in_file =
-                *counts.entry(write.path.clone()).and_modify(|count| *count += 1).or_default();
-            let index = self.trace.events.len();
-            let (kept, (text, path)) = (write.fate == Fate::Kept, write.describe());
-            self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
-            if let Some(event) = self.trace.events.last_mut() {
-                event.set_tag(Tag::Unsynced { kept, path });
-            }
-            if kept {
-                continue;
-            }
-            if let Origin::Fault(fault) = cause {
-                let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
-                // A saved case must not contain a secret.
-                let file = Some(write.path.clone()).filter(|path| SECRETS.masked(path) == *path);
-                let write = if file.is_some() { in_file } else { write.index };
-                self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
-            }
-            // Evidence has a line of its own, because a story cuts long lines off.
-            let mut evidence = Vec::new();
-            for rule in write.rules() {
-                if !self
-                    .trace
-                    .lost
-                    .iter()
-                    .any(|lost| lost.write.rules().any(|listed| listed == rule))
-                {
-                    evidence.push(self.trace.events.len());
-                    let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
-                    self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
-                }
-            }
-            self.trace.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
+            let count = counts.entry(write.path.clone()).or_default();
+            let index_in_file = *count;
+            *count += 1;
+            self.note_unsynced(node, cause, write, index_in_file);
         }
+    }
+
+    /// Traces one unsynced write. If it is lost, also records how a case can select it.
+    fn note_unsynced(&mut self, node: NodeId, cause: Origin, write: Unsynced, index_in_file: u32) {
+        let index = self.trace.events.len();
+        let kept = write.fate == Fate::Kept;
+        let (text, path) = write.describe();
+        self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
+        if let Some(event) = self.trace.events.last_mut() {
+            event.set_tag(Tag::Unsynced { kept, path });
+        }
+        if kept {
+            return;
+        }
+
+        if let Origin::Fault(fault) = cause {
+            let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
+            // A saved case must not contain a secret. If the path has one, the case names the
+            // write by its position among all unsynced writes.
+            let file = Some(write.path.clone()).filter(|path| SECRETS.masked(path) == *path);
+            let write = if file.is_some() { index_in_file } else { write.index };
+            self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
+        }
+
+        // Each rule of the file system that allows a loss is cited once in a run. Its evidence has
+        // a line of its own, because a story cuts long lines off.
+        let mut evidence = Vec::new();
+        for rule in write.rules() {
+            let is_cited =
+                self.trace.lost.iter().any(|lost| lost.write.rules().any(|cited| cited == rule));
+            if !is_cited {
+                evidence.push(self.trace.events.len());
+                let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
+                self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
+            }
+        }
+        self.trace.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
     }
 }

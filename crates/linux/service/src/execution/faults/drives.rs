@@ -1,4 +1,8 @@
 //! Injects the faults of a failing drive: syncs that stall, and files that rot.
+//!
+//! A *stall* blocks a machine's syncs until it ends. *Rot* damages a file while its machine is
+//! down. With `may_lose`, a group has an *allowance* of machines that may lose their data. Once
+//! that is used up, the others are *protected* from such faults: see `machines::losses`.
 
 use crate::execution::state::agenda::Due;
 use crate::execution::state::{SharedRun, State};
@@ -47,8 +51,9 @@ impl State {
         let scripted = machine.damage.needs_rot.take();
 
         if let Some((_, index)) = machine.host.rot.take() {
+            let any_file = "";
             let fault = self.faults.plan.fault(index).id;
-            if let Some(text) = control::rot(id, "", mix(seed, fault.into())) {
+            if let Some(text) = control::rot(id, any_file, mix(seed, fault.into())) {
                 self.faults.plan.effective(index);
                 self.note(EventKind::Fault, node, Some(Origin::Fault(fault)), &text, || {
                     text.clone()
@@ -80,7 +85,7 @@ impl State {
     }
 
     /// Ends the stall with an id, unless it has ended.
-    pub(super) fn resume_syncs(&mut self, id: u32) {
+    pub(in crate::execution) fn resume_syncs(&mut self, id: u32) {
         let stalled =
             self.topology.nodes().find(|node| self.topology[*node].stalls.contains_key(&id));
         let Some(node) = stalled else { return };
@@ -90,18 +95,22 @@ impl State {
         let machine = &mut self.topology[node];
         let since = machine.stalls.remove(&id).unwrap_or_default();
         machine.allow_startup();
+
+        // The stall has had an effect only if a sync was waiting.
         if machine.stalls.is_empty() && control::resume_syncs(machine.id) {
-            self.note_hit(id, since, None);
+            let stopped_node = None;
+            self.note_hit(id, since, stopped_node);
         }
     }
 
-    /// Returns the ids of a machine's stalls that the script has begun, or else the case.
+    /// Returns the ids of a machine's stalls: the script's if `is_scripted`, and otherwise the
+    /// case's.
     pub(in crate::execution) fn stalls(&self, node: NodeId, is_scripted: bool) -> Vec<u32> {
         let ids = self.topology[node].stalls.keys().copied();
         ids.filter(|id| self.faults.service.started()[id].is_scripted == is_scripted).collect()
     }
 
-    /// Ends those stalls.
+    /// Ends the stalls that [`stalls`](Self::stalls) returns.
     pub(in crate::execution) fn end_stalls(&mut self, node: NodeId, is_scripted: bool) {
         for id in self.stalls(node, is_scripted) {
             self.resume_syncs(id);

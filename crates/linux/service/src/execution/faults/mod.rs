@@ -10,6 +10,7 @@
 //! - `operator`: runs `leave` and `join` for the replacement of a member
 //! - `replacements`: what that does to the member's machine
 //! - `preemptions`: of the nodes' and clients' threads
+//! - `schedules`: converts preemptions between a case's types and the kernel's
 //! - `probes`: `mark` and `buggify`
 
 pub(super) mod adversary;

@@ -73,7 +73,7 @@ impl State {
     }
 
     /// Ends the member's time away.
-    pub(super) fn end_absence(&mut self) {
+    pub(in crate::execution) fn end_absence(&mut self) {
         if self.topology.membership.ordered().stage == Stage::Away {
             self.enter(Stage::Joining);
         }
@@ -98,7 +98,9 @@ impl State {
 
     /// Ends the operator's work. `outcome` is what the report should know of it.
     pub(super) fn end_replacement(&mut self, outcome: Option<Fact>) {
-        outcome.into_iter().for_each(|fact| self.findings.add(fact));
+        if let Some(fact) = outcome {
+            self.findings.add(fact);
+        }
         self.topology.membership.ordered().is_over = true;
         self.notify();
         control::interrupt();

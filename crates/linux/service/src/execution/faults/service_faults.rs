@@ -19,7 +19,7 @@ use std::time::Duration;
 use world::parts::{Cluster as _, ServiceKind, Syscall, boot_later, nanos};
 use world::{Edge, EventKind, Origin};
 
-/// The number of the first address that a machine moves to.
+/// The last two bytes of the first address that a machine moves to: 100 and 1.
 const FIRST_NEW_ADDRESS: usize = 100 << 8 | 1;
 
 impl SharedRun {
@@ -32,12 +32,15 @@ impl SharedRun {
             let why = format!("{} has no second version to deploy", state.topology.name(node));
             return state.found(Verdict::Unknown(why));
         }
+
         state.note_scripted_fault();
-        state.inject(node, peer, id, effect, true);
+        let is_scripted = true;
+        state.inject(node, peer, id, effect, is_scripted);
         let restarts = matches!(effect, Effect::NewAddress { .. } | Effect::Deploy { .. });
         state.topology[node].scripted.is_stopped &= !restarts;
         drop(state);
         self.perform_deferred();
+
         // A script that waits for the machine must not see its previous process.
         if restarts {
             self.boot(node);
@@ -59,6 +62,7 @@ impl State {
             let anchor = self.input.anchor(Origin::Fault(id));
             match effect {
                 _ if since_call != call || anchor.is_some() => {}
+                // This counts from its machine's first start: see `plan_early_crashes`.
                 Effect::EarlyCrash { .. } => {}
                 // These must be in place before the call sends anything.
                 Effect::Break { .. } | Effect::Dns { .. } if call.is_some() && at.is_zero() => {
@@ -66,13 +70,17 @@ impl State {
                 }
                 _ => {
                     self.agenda.add(start.saturating_add(nanos(at)), Due::ServiceFault(id));
-                    call.into_iter().for_each(|_| control::interrupt());
+                    // A call begins on a client's thread, so wake the loop that reads the agenda.
+                    if call.is_some() {
+                        control::interrupt();
+                    }
                 }
             }
         }
     }
 
-    /// Returns one of the case's faults on a connection, for a cue to inject.
+    /// Starts one of the case's faults on a connection, and returns it. The kernel injects it at
+    /// the event of its anchor.
     pub(in crate::execution) fn arm_break(&mut self, id: u32) -> Option<ConnectionFault> {
         let (node, ServiceFault { effect, .. }) = self.input.service_fault(id)?;
         let Effect::Break { phase, nth, breakage } = effect else { return None };
@@ -88,6 +96,8 @@ impl State {
         let faults = self.input.service_faults().into_iter();
         for (_, fault) in faults.filter(|(target, _)| *target == node) {
             let Effect::EarlyCrash { change: nth, .. } = fault.effect else { continue };
+
+            // The crash comes after the nth change to the disk, or with 0 after a time.
             if nth == 0 {
                 let at = kernel::now().saturating_add(nanos(fault.at));
                 self.agenda.add(at, Due::ServiceFault(fault.id));
@@ -104,15 +114,24 @@ impl State {
     /// Injects one of the case's faults, whose moment has come.
     pub(in crate::execution) fn strike_service_fault(&mut self, id: u32) {
         let fault = self.input.service_faults().into_iter().find(|(_, fault)| fault.id == id);
-        match fault.filter(|_| !self.faults.are_over()) {
-            Some((node, ServiceFault { effect: Effect::Deploy { is_new }, .. })) => {
-                self.queue_deployment(Deployment { node, id, is_new });
-            }
-            Some((node, ServiceFault { effect: Effect::Wipe, .. }))
-                if self.topology.is_protected(node) => {}
-            Some((node, fault)) => self.inject(node, None, id, fault.effect, false),
-            None => {}
+        let Some((node, fault)) = fault else { return };
+        if self.faults.are_over() {
+            return;
         }
+
+        match fault.effect {
+            Effect::Deploy { is_new } => self.queue_deployment(Deployment { node, id, is_new }),
+            // The group has lost all the data that `may_lose` allows.
+            Effect::Wipe if self.topology.is_protected(node) => {}
+            effect => self.inject_generated(node, id, effect),
+        }
+    }
+
+    /// Carries out one of the case's faults. Those name no peer.
+    fn inject_generated(&mut self, node: NodeId, id: u32, effect: Effect) {
+        let peer = None;
+        let is_scripted = false;
+        self.inject(node, peer, id, effect, is_scripted);
     }
 
     /// Carries out a fault. One that changes how its machine starts also restarts that.
@@ -147,7 +166,9 @@ impl State {
                 let fault = NameFault { id, machine, hits_test, effect: lookups, until };
                 return control::add_name_fault(fault);
             }
+            // This tells `run_once` that a fault has killed the job, so that it starts it again.
             Effect::EarlyCrash { .. } if is_job => machine.is_job_running = Some(false),
+            // An early crash is meant for a first start, and none is in progress.
             Effect::EarlyCrash { .. } if machine.was_ready || !machine.up => return,
             Effect::EarlyCrash { loses_power, .. } => {
                 machine.power = loses_power.then_some(Loss::Part)
@@ -179,7 +200,7 @@ impl State {
         }
 
         let restarts = effect.kind() != ServiceKind::ClockStep;
-        self.note_hit(id, kernel::now(), Some(node).filter(|_| restarts));
+        self.note_hit(id, kernel::now(), restarts.then_some(node));
         // A machine that is down keeps its planned start.
         if restarts && (is_job || self.is_up(node)) {
             self.restart_for(node, origin, effect, down);
@@ -245,7 +266,7 @@ impl State {
             && !self.faults.has_branched()
         {
             self.faults.rollout.begin(node, self.topology[node].incarnation);
-            self.inject(node, None, id, Effect::Deploy { is_new }, false);
+            self.inject_generated(node, id, Effect::Deploy { is_new });
         }
     }
 
@@ -255,7 +276,10 @@ impl State {
         self.notify();
     }
 
-    /// Records that a machine is ready, which ends its first start. The first run measures that.
+    /// Records that a machine is ready, which ends its first start.
+    ///
+    /// The first run measures that start's length and its changes to the disk, so that cases can
+    /// place early crashes within it.
     pub(in crate::execution) fn note_ready(&mut self, node: NodeId) {
         let machine = &mut self.topology[node];
         // The start that prepares a container's disk does not count.
@@ -291,11 +315,16 @@ impl State {
     pub(in crate::execution) fn add_drawn_kinds(&mut self) {
         let planned = self.input.service_faults().into_iter().map(|(_, fault)| fault.effect.kind());
         let started = self.faults.service.started().values().map(|fault| fault.kind);
-        planned.chain(started).for_each(|kind| self.findings.add(Fact::Drawn(kind)));
+        for kind in planned.chain(started) {
+            self.findings.add(Fact::Drawn(kind));
+        }
     }
 
-    /// Describes the case's faults whose moments have not come. A fault on a name needs no lookup,
-    /// a stall no sync, and small buffers no long message.
+    /// Describes the case's faults that have not occurred, which shows that a saved case has
+    /// drifted.
+    ///
+    /// Most faults must have hit. One on a name, a stall and small buffers only need to have
+    /// started, even if no lookup, sync or long message has met them.
     pub(in crate::execution) fn missed_service_faults(&self) -> Vec<String> {
         let has_occurred = |started: &Started| {
             use ServiceKind::{Dns, SmallBuffers, StalledSync};

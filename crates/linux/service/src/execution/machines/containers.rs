@@ -1,5 +1,9 @@
-//! Machines that are containers: their programs, their health and their first start.
+//! Runs the machines that are containers, and waits until they are healthy.
+//!
+//! An image's first start is often slow, as when a database creates its files. So it can be a step
+//! of `setup`: it runs once, and all cases start from the disk that it leaves.
 
+use super::jobs::JobOutput;
 use crate::container::Container;
 use crate::evidence::Fact;
 use crate::execution::state::SharedRun;
@@ -22,6 +26,7 @@ const LISTEN_TIME: Duration = Duration::from_secs(10);
 const STOP_TIME: Duration = Duration::from_secs(60);
 
 impl SharedRun {
+    /// Makes a machine a container. If its image cannot be used, the run ends.
     pub(crate) fn use_container(&self, node: NodeId, container: &Container) {
         let mut state = self.state();
         let is_first_run = state.input.is_first_run();
@@ -29,6 +34,7 @@ impl SharedRun {
         let machine = &mut state.topology[node];
         let is_unused = machine.code.is_none() && machine.container.is_none();
         assert!(is_unused && machine.setup_steps == 0, "{name}: call `use_container` first, once");
+
         if let Some(address) = container.address {
             machine.ip = address;
             control::set_ip(machine.id, address);
@@ -85,13 +91,15 @@ impl SharedRun {
         let began = kernel::now();
         let machine = self.state().topology.kernel_id(node);
         let _running = self.time_step(node, "its first start");
+
         let program = container.program(command).as_init();
-        let mut job = pin!(self.run_job(machine, &program, false));
+        let mut job = pin!(self.run_job(machine, &program, JobOutput::Logged));
         let mut ready = pin!(ready);
         let early_exit = poll_fn(|cx| match job.as_mut().poll(cx) {
             Poll::Ready(output) => Poll::Ready(Some(output)),
             Poll::Pending => ready.as_mut().poll(cx).map(|_| None),
         });
+
         match early_exit.await {
             Some(output) if !output.status.success() => {
                 let name = self.state().topology.name(node);
@@ -101,17 +109,24 @@ impl SharedRun {
             Some(_) => {}
             None => {
                 let passes_shell = !container.is_entrypoint(command);
-                control::terminate(machine, container.stop_signal.1, passes_shell);
-                timeout(STOP_TIME, job).await.ok();
+                let (_, signal) = container.stop_signal;
+                control::terminate(machine, signal, passes_shell);
+
+                // If it does not stop in time, `end_step` kills it.
+                _ = timeout(STOP_TIME, job).await;
             }
         }
-        // Cases do not know what this start has shown.
+
+        // Cases skip this start, so forget what it has shown, such as whether the container
+        // listens.
         self.state().topology[node].container = Some(container);
         self.end_step(machine, step, began);
     }
 
-    /// Waits until a container listens: on a port of its Compose file, or else on any if its image
-    /// exposes one. Returns whether it does. `is_only_sign` says that the test has no `ready`.
+    /// Waits until a container listens on a port of its Compose file, or on any if that has none.
+    /// Returns whether it does.
+    ///
+    /// `is_only_sign` says that the test has no `ready`, so that nothing else shows readiness.
     pub(in crate::execution) async fn await_listener(
         &self,
         node: NodeId,
@@ -123,6 +138,7 @@ impl SharedRun {
             let ports = machine.life.as_ref().map(|life| life.rules.ports.clone());
             (machine.id, ports.unwrap_or_default(), machine.code.is_none())
         };
+
         let counts = |address: &SocketAddr| {
             !address.ip().is_loopback()
                 && (ports.is_empty() || ports.iter().any(|range| range.contains(&address.port())))
@@ -140,14 +156,18 @@ impl SharedRun {
                 .map(|address| format!(", only on {address}"));
             format!("it does not listen on {port}{}", open.take(1).collect::<String>())
         };
-        // A first start that is stopped too early leaves half of its files.
+
+        // A container with a declared port must listen. So must a first start that has no other
+        // sign of readiness, because stopping it too early would leave half of its files.
         let must_listen =
             !ports.is_empty() || is_preparing && is_only_sign && container.health_check.is_empty();
         let listens = match container.listens.or(must_listen.then_some(true)) {
+            // It must listen, or has before. If it does not now, the run ends.
             Some(true) => {
                 self.await_ready(node, listening, explain).await;
                 true
             }
+            // It may be a worker without a port, so find out.
             None => {
                 let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
                 let listens = timeout(limit, listening).await.is_ok();
@@ -163,6 +183,7 @@ impl SharedRun {
             }
             Some(false) => false,
         };
+
         if let Some(container) = &mut self.state().topology[node].container {
             container.listens = Some(listens);
         }
@@ -175,7 +196,7 @@ impl SharedRun {
         let check = self.state().topology[node].health_check();
         let times = self.state().topology[node].health_times();
         match check {
-            // Compose has filled in its variables, which may be secrets.
+            // Messages do not quote the command, because Compose may have put secrets into it.
             Some(command) => self.await_success(node, &command, "its health check", times).await,
             None if listens => self.state().note_ready(node),
             None => return false,

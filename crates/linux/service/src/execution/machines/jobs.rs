@@ -1,4 +1,7 @@
-//! Commands that run to their end on a machine.
+//! Runs commands to their end on a machine.
+//!
+//! Such a command is a *job*. It runs beside the machine's own process, on the same disk and
+//! address.
 
 use crate::evidence::Fact;
 use crate::execution::state::SharedRun;
@@ -16,12 +19,22 @@ use world::EventKind;
 /// The number of characters of a command that a message shows.
 const MAX_COMMAND: usize = 80;
 
+/// Whether a job's output goes into its machine's log. The caller gets it in either case.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::execution) enum JobOutput {
+    Logged,
+    /// Not logged, as for a health check that runs again and again.
+    Quiet,
+}
+
 /// Kills a job when the future that waits for it is dropped.
 struct Running(Option<Job>);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.0.into_iter().for_each(control::kill_job);
+        if let Some(job) = self.0 {
+            control::kill_job(job);
+        }
     }
 }
 
@@ -29,26 +42,32 @@ impl Drop for Running {
 pub(crate) async fn exec_here(command: &Command) -> io::Result<Output> {
     let outside = || io::Error::other("`exec` works only in a service test");
     let (shared, machine) = SharedRun::current().zip(kernel::here()).ok_or_else(outside)?;
-    Ok(shared.run_job(machine, &Program::new(command, "/tmp".as_ref()), false).await)
+    Ok(shared.run_job(machine, &Program::new(command, "/tmp".as_ref()), JobOutput::Logged).await)
 }
 
 impl SharedRun {
+    /// Implements `Machine::exec`. The trace shows the command, and its success counts as evidence
+    /// that the machine responds.
     pub(crate) async fn exec(&self, node: NodeId, command: &Command) -> io::Result<Output> {
         let text = format!("runs {}", show(command));
         self.state().note(EventKind::Mark, node, None, &(), || text);
         let start = kernel::now();
-        let output = self.exec_on(node, command, false).await?;
+        let output = self.exec_on(node, command, JobOutput::Logged).await?;
         if output.status.success() {
             self.state().findings.collector.respond(start, kernel::now());
         }
         Ok(output)
     }
 
+    /// Runs a command in a node's environment, such as its container.
+    ///
+    /// # Errors
+    /// If the node is down.
     pub(in crate::execution) async fn exec_on(
         &self,
         node: NodeId,
         command: &Command,
-        is_quiet: bool,
+        logging: JobOutput,
     ) -> io::Result<Output> {
         let (machine, is_started) = {
             let machine = &self.state().topology[node];
@@ -58,26 +77,33 @@ impl SharedRun {
             return Err(io::Error::other(format!("{} is down", self.state().topology.name(node))));
         }
         let program = self.state().topology[node].program(command);
-        Ok(self.run_job(machine, &program, is_quiet).await)
+        Ok(self.run_job(machine, &program, logging).await)
     }
 
+    /// Runs a program on any machine, and returns its output. If it cannot start, the run ends.
     pub(in crate::execution) async fn run_job(
         &self,
         machine: kernel::Id,
         program: &Program,
-        is_quiet: bool,
+        logging: JobOutput,
     ) -> Output {
         self.state().findings.add(Fact::Program);
+        let is_quiet = logging == JobOutput::Quiet;
         let job = match control::start_job(machine, program, is_quiet) {
             Ok(job) => job,
             Err(why) => return self.refuse(why).await,
         };
+
         let mut running = Running(Some(job));
         let output =
             poll_fn(|cx| control::job_output(job).map_or_else(|| self.wait(cx), Poll::Ready));
         let output = output.await;
-        // A job that has printed too much is still running.
-        running.0.take_if(|_| output.status.signal() != Some(libc::SIGXFSZ));
+
+        // The kernel reports `SIGXFSZ` for a job that has printed too much. That job is still
+        // running, so the guard must kill it.
+        if output.status.signal() != Some(libc::SIGXFSZ) {
+            running.0 = None;
+        }
         output
     }
 

@@ -6,7 +6,7 @@
 use super::exits::Exit;
 use super::runtimes;
 use crate::evidence::{Fact, Variation};
-use crate::execution::state::agenda::Due;
+use crate::execution::state::agenda::{CountFrom, Due, Moment};
 use crate::execution::state::machine::Code;
 use crate::execution::state::membership::Stage;
 use crate::execution::state::topology::Topology;
@@ -100,9 +100,15 @@ impl State {
         let has_left = self.topology.membership.is_stopped(node);
         let machine = &mut self.topology[node];
         let can_start = !machine.up && !machine.scripted.is_stopped && !has_left;
-        let code = machine.next_code().filter(|_| can_start)?;
+        let code = machine.next_code()?;
+        if !can_start {
+            return None;
+        }
 
+        // A wait for a line of output must not match one of the previous process.
         machine.scripted.output_from.fill(self.trace.events.len());
+
+        // The previous process is still in its grace period. Its end starts this one.
         if let Some(stopping) = &mut machine.stopping {
             stopping.restart = true;
             return None;
@@ -139,17 +145,17 @@ impl State {
         };
 
         if incarnation == 1 {
-            self.reach(Origin::Boot(node.0), false);
+            self.reach(Origin::Boot(node.0), Moment::Start);
         }
         if let Origin::Fault(_) = origin {
-            self.arm(Some(origin), Some(node));
+            self.arm(CountFrom::Fault { origin, node });
         }
 
         let is_program = matches!(code, Code::Program(_)) || self.input.is_system();
         let suffix = if is_program { " (program)" } else { "" };
         let text = format!("incarnation {incarnation}{suffix}{changes}");
         self.note(EventKind::Boot, node, Some(origin), &incarnation, || text);
-        if let Some(event) = self.trace.events.last_mut().filter(|_| is_program) {
+        if is_program && let Some(event) = self.trace.events.last_mut() {
             event.set_tag(Tag::Program);
         }
 
@@ -169,7 +175,8 @@ impl State {
             text += &format!(", at {ip} instead of {}", std::mem::replace(&mut machine.ip, ip));
         }
 
-        // A system says when its machine is ready.
+        // A rolling upgrade goes on once this machine is ready. A system reports that, but a Rust
+        // test only has its `startup_time`.
         if self.faults.rollout.replaces(node, machine.incarnation) && !self.input.is_system() {
             self.agenda.add(kernel::now() + machine.startup_time, Due::Deployed);
         }

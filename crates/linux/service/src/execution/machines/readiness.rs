@@ -1,6 +1,11 @@
 //! Waits until a machine is ready, and explains why it never is.
+//!
+//! A machine is *ready* once it shows the sign that the test has chosen: an open port, a command
+//! that succeeds, or a line of output. Faults may delay that for any time, so only a wait that
+//! times out without faults ends the run. A machine is *lost* if `may_lose` lets it stay down: see
+//! `losses`.
 
-use super::jobs::show;
+use super::jobs::{JobOutput, show};
 use crate::evidence::recovery::LIMIT;
 use crate::execution::state::SharedRun;
 use crate::execution::state::machine::{Code, Watcher};
@@ -25,10 +30,12 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const POLL_DIVISOR: u32 = 50;
 /// The first and the longest time between two runs of a command. Each run costs real time.
-const COMMAND_INTERVALS: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+const FIRST_COMMAND_INTERVAL: Duration = Duration::from_millis(20);
+const MAX_COMMAND_INTERVAL: Duration = Duration::from_secs(5);
 /// How long one run of that command may take.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Returns how long a machine may take to get ready.
 pub(in crate::execution) fn ready_timeout(options: &Options) -> Duration {
     options.startup_time.unwrap_or_default().max(READY_TIMEOUT)
 }
@@ -76,14 +83,16 @@ impl SharedRun {
         let failure = Cell::new(None);
         let limit = times.map_or(COMMAND_TIMEOUT, |times| times.timeout);
         let succeeds = async {
-            let (mut interval, longest) = COMMAND_INTERVALS;
+            let mut interval = FIRST_COMMAND_INTERVAL;
             loop {
                 sleep(interval).await;
-                match timeout(limit, self.exec_on(node, command, true)).await {
+                match timeout(limit, self.exec_on(node, command, JobOutput::Quiet)).await {
                     Ok(Ok(output)) if output.status.success() => return,
-                    result => failure.set(result.ok().and_then(Result::ok)),
+                    Ok(Ok(output)) => failure.set(Some(output)),
+                    // The machine is down, or the command has timed out.
+                    Ok(Err(_)) | Err(_) => failure.set(None),
                 }
-                interval = longest.min(2 * interval);
+                interval = MAX_COMMAND_INTERVAL.min(2 * interval);
             }
         };
         let explain = || match failure.take() {
@@ -97,6 +106,8 @@ impl SharedRun {
         self.await_line(node, text, Watcher::Script, ready_timeout(self.options())).await
     }
 
+    /// Waits until a program prints a line with `text`, and returns that line. Each watcher has its
+    /// own position in the output.
     pub(in crate::execution) async fn await_line(
         &self,
         node: NodeId,
@@ -119,6 +130,8 @@ impl SharedRun {
         self.await_within(limit, node, prints, || format!("it has not printed {text:?}")).await
     }
 
+    /// Like [`await_within`](Self::await_within), with the machine's usual limit, or that of its
+    /// health check if that is longer.
     pub(in crate::execution) async fn await_ready<T: Default>(
         &self,
         node: NodeId,
@@ -146,6 +159,8 @@ impl SharedRun {
                 return Poll::Ready(T::default());
             }
             let polled = ready.as_mut().poll(cx);
+
+            // Only a change of the run shows that the machine is lost, so wake up for those too.
             if polled.is_pending() && may_lose { self.wait(cx) } else { polled }
         });
 
@@ -155,6 +170,8 @@ impl SharedRun {
         loop {
             let is_calm = {
                 let state = self.state();
+
+                // In a recovery phase, a machine gets all the time that a system has to recover.
                 if state.faults.is_healed() && state.input.settings().watch_s.is_some() {
                     limit = limit.max(LIMIT);
                 }
@@ -169,7 +186,10 @@ impl SharedRun {
                     state.note_ready(node);
                     return value;
                 }
-                Err(_) if !is_calm || std::mem::take(&mut may_exit) => {}
+                // A fault may have delayed the machine, so it gets the whole time again.
+                Err(_) if !is_calm => {}
+                Err(_) if may_exit => may_exit = false,
+                // Preemptions can slow a start down a hundredfold, so try once without them.
                 Err(_) if self.state().topology[node].stop_preemptions() => {}
                 Err(_) => break,
             }

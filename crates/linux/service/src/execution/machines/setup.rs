@@ -3,7 +3,7 @@
 //! Each step, a setup command or a host directory, gives an image of the whole disk. All fork
 //! servers map one file with the images, so cases share their pages until they change one.
 
-use super::jobs::show;
+use super::jobs::{JobOutput, show};
 use crate::execution::state::input::Input;
 use crate::execution::state::{SharedRun, State};
 use checkers::Verdict;
@@ -120,7 +120,7 @@ impl SharedRun {
         let Some(step) = self.state().begin_step(node) else { return };
         let _running = self.time_step(node, &format!("the setup {}", show(command)));
         let began = kernel::now();
-        let output = self.exec_on(node, command, true).await;
+        let output = self.exec_on(node, command, JobOutput::Quiet).await;
         let (machine, name) = {
             let state = self.state();
             (state.topology[node].id, state.topology.name(node))

@@ -3,10 +3,13 @@
 //! An *anchor* places one of those relative to an earlier fault or call, and perhaps to an event
 //! after that. So it keeps its place when shrinking changes the times. The kernel looks for such an
 //! event with a *cue*.
+//!
+//! An anchor that places nothing is a preemption: it delays the thread at its event. The kernel
+//! reports the other cues by a number, which `Due::of_stop` decodes.
 
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
-use crate::execution::state::agenda::{Due, FIRST_CALL_STOP, FIRST_STOP};
+use crate::execution::state::agenda::{Due, FIRST_CALL_STOP, FIRST_STOP, Moment};
 use crate::scenario::anchors::{Anchor, Effect, Insight, Invocation, Transmission};
 use crate::scenario::faults;
 use checkers::Verdict;
@@ -17,7 +20,8 @@ use world::{Call, Edge, EventKind, Origin};
 
 impl State {
     /// Starts the anchors that count from a fault, or from the start or the end of a call.
-    pub(in crate::execution) fn reach(&mut self, since: Origin, has_ended: bool) {
+    pub(in crate::execution) fn reach(&mut self, since: Origin, moment: Moment) {
+        let has_ended = moment == Moment::End;
         if !self.agenda.reach(since, has_ended) {
             return;
         }
@@ -36,31 +40,40 @@ impl State {
 
         let (number, due) = match places {
             Some(Origin::Call(id)) => (FIRST_CALL_STOP + id as usize, Due::Release(id)),
+            // A call must still happen after the heal, but nothing else.
             _ if self.faults.are_over() => return,
             Some(Origin::Fault(id)) if faults::find(case, id).is_some() => {
                 (FIRST_STOP + id as usize, Due::ServiceFault(id))
             }
+            // Any other fault has an index. A preemption has none, and uses neither value.
             _ => {
                 let is_placed = |fault: &world::Fault| Some(Origin::Fault(fault.id)) == places;
                 let index = case.faults.iter().position(is_placed).unwrap_or_default();
                 (index, Due::Act(Act::Strike(index)))
             }
         };
+
         let Some(event) = event else {
-            places.into_iter().for_each(|_| self.agenda.add(now.saturating_add(delay), due));
+            if places.is_some() {
+                self.agenda.add(now.saturating_add(delay), due);
+            }
             return control::interrupt();
         };
 
         let is_fault = number < FIRST_CALL_STOP;
         let response = match places {
+            // A preemption during a send delays its message. Any other holds its thread up.
             None if event.edge == Edge::During => match event.awaits_close {
                 Some(limit) => Response::Stall(Stall { limit: nanos(limit), extra: delay }),
                 None => Response::Delay(delay),
             },
             None => Response::Hold(delay),
+            // A fault without a delay must hit before the thread goes on.
             Some(_) if is_fault && delay == 0 => Response::Stop(event.edge, number),
             Some(_) => Response::Signal(delay, number),
         };
+
+        // The kernel itself breaks a connection during a send.
         let response = match (due, event.edge) {
             (Due::ServiceFault(id), Edge::During) => match self.arm_break(id) {
                 Some(fault) if delay == 0 => Response::Break(fault),
@@ -69,6 +82,7 @@ impl State {
             },
             _ => response,
         };
+
         let cue =
             Cue { machine: event.machine, label: event.does, nth: event.nth, response, is_fault };
         control::arm_cue(cue);
@@ -85,6 +99,8 @@ impl State {
     pub(in crate::execution) fn is_held(&self, call: &Call<Data>) -> bool {
         let Some(anchor) = self.input.anchor(Origin::Call(call.id)) else { return false };
         let is_overdue = self.input.wait_limit(call).is_none_or(|limit| kernel::now() >= limit);
+
+        // The fault that the call is waiting for will never come.
         let is_canceled = matches!(anchor.since, Origin::Fault(_))
             && self.faults.are_over()
             && !self.agenda.has_begun(anchor.since);
@@ -109,7 +125,8 @@ impl State {
         }
     }
 
-    /// Returns what the run tells about its case. Call this after the run.
+    /// Returns the run's system calls and the times of its calls, from which the shrinker and the
+    /// sweep derive anchors. Call this after the run.
     pub(in crate::execution) fn insight(
         &self,
         effects: Vec<kernel::Effect>,
@@ -137,6 +154,7 @@ impl State {
                 _ => None,
             });
         let invoked = invoked.collect();
+
         let cited = self.cited_calls(verdict);
         let setup_end = self.driven.setup_end.unwrap_or(0);
         let repeatable = self.driven.repeatable.clone();

@@ -1,13 +1,18 @@
-//! When a run learns its case, and which other cases it could still become.
+//! Decides when a run learns its case, and which other cases it could still become.
 //!
 //! A case with a [`Start`] runs on its [`prefix`](starts::prefix) until the clients have loaded,
 //! and is only then *bound* to the run. So nothing earlier can depend on the rest of the case. A
 //! snapshot of a bound run can be *rebound* to a case that differs only in the future. A run
 //! without a shared start keeps its case, and can change only where it branches.
 //!
+//! An *order* is the job that a process currently runs. A *cold* run starts from the beginning,
+//! without a snapshot. A snapshot *fits* an order only if its cold run would have had exactly the
+//! same past, or the result would depend on which snapshot was used. At a *branch*, a run goes on
+//! without faults and with another seed.
+//!
 //! [`Start`]: crate::scenario::config::Start
 
-use crate::execution::state::agenda::{CALL_RANKS, Due, FAULT_RANKS};
+use crate::execution::state::agenda::{CALL_RANKS, CountFrom, Due, FAULT_RANKS};
 use crate::execution::state::faults::Branch;
 use crate::execution::state::order::{Binding, Draft, Order, SharedOrder};
 use crate::execution::state::{SharedRun, State};
@@ -47,6 +52,8 @@ impl SharedRun {
             control::start_name_server();
         }
 
+        // A system gets its faults once it has started. Only its clocks are wrong from the
+        // beginning.
         match state.startup.is_starting() {
             true => state.plan_faults(starts::is_wrong_clock),
             false => state.plan_all(|_| true),
@@ -121,18 +128,21 @@ impl State {
         self.faults.links = Links::new(&case.network, 0, self.topology.kernel_ids().count());
         self.startup.end();
 
-        self.take_over(&order, None);
+        let after = None;
+        self.take_over(&order, after);
         self.set_disks();
         self.set_schedules();
-        self.arm(None, None);
-        self.plan_service_faults(None);
+        self.arm(CountFrom::Start);
+        let since_call = None;
+        self.plan_service_faults(since_call);
         self.plan_end();
     }
 
     /// Gives a run that has ended during its shared start the case that it was meant for.
     pub(in crate::execution) fn bind_for_report(&mut self) {
         if let Some(order) = self.binding.pending_order() {
-            self.take_over(&order.lock(), None);
+            let after = None;
+            self.take_over(&order.lock(), after);
         }
     }
 
@@ -143,21 +153,30 @@ impl State {
         if !self.binding.agrees_with(order) {
             return false;
         }
+
+        // Before the binding, nothing but the shared start has had an effect.
         if self.binding.is_pending() {
             return starts::prefix(new).as_ref() == Some(old);
         }
+
+        // A scheduled or a serial run departs from its case at once, and a branch at its time.
         let is_on_course = match order.job.course {
             Course::Planned => order.job.attempt.serial.is_none(),
             Course::Branched(at, _) => at > now,
             Course::Scheduled(..) => false,
         };
+
+        // Without a shared start, any part of the case may have had an effect.
         if starts::of(old).is_none() {
             return is_on_course && !self.faults.has_branched() && old == new;
         }
+
+        // Otherwise, the cases may differ in their future calls and faults.
         let settings = |case| starts::settings(case, self.binding.has_lost_power);
         let taken = self.taken_calls();
-        // A deadline that was extended depends on the last call. A client without exact calls exits
-        // as soon as it has no more.
+
+        // The run may already depend on its future calls: a time limit that was postponed counts
+        // from the last one, and a client without `exact_calls` exits as soon as it has no more.
         let has_looked_ahead = now >= nanos(old.end_at) || !self.input.settings().exact_calls;
         is_on_course
             && !has_looked_ahead
@@ -177,6 +196,8 @@ impl State {
         all.filter(|id| !queued.contains(id)).collect()
     }
 
+    /// Returns whether two cases differ only in faults and anchors that cannot have acted yet.
+    /// `taken` has the ids of the calls that have begun.
     fn has_same_past_faults(
         &self,
         old: &ServiceCase,
@@ -184,7 +205,8 @@ impl State {
         taken: &BTreeSet<u32>,
         now: u64,
     ) -> bool {
-        // A fault can also count from an operation of the body's, which may have begun.
+        // `is_ahead` says whether a call or a fault has yet to happen. A call that neither case has
+        // is an operation of the body's, which may have begun.
         let is_planned = |id| old.calls.iter().chain(&new.calls).any(|call| call.id == id);
         let is_ahead = |origin| match origin {
             Origin::Call(id) => is_planned(id) && !taken.contains(&id),
@@ -194,6 +216,8 @@ impl State {
             }
             Origin::Boot(_) | Origin::Heal => false,
         };
+
+        // A fault is in the future if its time is, or the event from which it counts.
         let is_future = |case: &ServiceCase, fault: &Fault| match (
             anchors::find(case, Origin::Fault(fault.id)),
             &fault.place,
@@ -204,7 +228,9 @@ impl State {
             (None, Place::Effect { origin, .. }) => origin.is_some_and(is_ahead),
             (None, Place::Message(address)) => is_ahead(address.origin),
         };
-        // An anchor has also acted if it has held back a call that is due, or a service's fault.
+
+        // An anchor has acted once its count has begun, or once it holds back a call that is due.
+        // One that places a service's fault always has.
         let started = |case: &ServiceCase| {
             let is_due = |part| match part {
                 Origin::Fault(id) => faults::find(case, id).is_some(),
@@ -217,14 +243,18 @@ impl State {
                 |anchor: &&Anchor| !is_ahead(anchor.since) || anchor.places.is_some_and(is_due);
             anchors::of(case).filter(has_acted).cloned().collect::<Vec<_>>()
         };
+
+        // The run refers to faults by their indices, so compare them by position.
         let is_same = |index: usize| {
-            let pair = [old, new]
-                .map(|case| case.faults.get(index).map(|fault| (fault, is_future(case, fault))));
-            pair[0] == pair[1] || pair.into_iter().flatten().all(|(_, is_future)| is_future)
+            let [before, after] = [old, new].map(|case| case.faults.get(index));
+            let was_future = before.is_none_or(|fault| is_future(old, fault));
+            let stays_future = after.is_none_or(|fault| is_future(new, fault));
+            was_future == stays_future && (was_future || before == after)
         };
         (0..old.faults.len().max(new.faults.len())).all(is_same) && started(old) == started(new)
     }
 
+    /// Returns whether two cases differ only in calls that are neither taken nor due.
     fn has_same_past_calls(
         &self,
         old: &ServiceCase,
@@ -243,6 +273,7 @@ impl State {
                 case.calls.iter().enumerate().filter(|(at, call)| is_before(*at, call.client));
             calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
         };
+
         // The clients are dismissed as soon as no call is left.
         let goes_on = |case: &ServiceCase| case.calls.len() > self.clients.queues.ended_count();
         goes_on(old) == goes_on(new) && past(old) == past(new)
@@ -270,6 +301,7 @@ impl State {
         self.clients.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
         self.input.replace_case(case.clone());
 
+        // Actions with the same time happen in the order of their ranks.
         let faults = (0..case.faults.len()).filter_map(|index| {
             let key = (self.fault_time(index)?, FAULT_RANKS + index as u64);
             Some((key, Due::Act(Act::Strike(index))))

@@ -1,5 +1,6 @@
 //! The actions of a run that are due: at fixed times, at system calls, or after their anchors.
 
+use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use world::Origin;
 use world::parts::Act;
@@ -16,6 +17,24 @@ pub(in crate::execution) const FIRST_STOP: usize = 1 << 40;
 
 /// The stop that releases a call has this plus the call's id.
 pub(in crate::execution) const FIRST_CALL_STOP: usize = 1 << 41;
+
+/// The point from which a fault counts system calls or packets, up to the one that it hits.
+#[derive(Clone, Copy)]
+pub(in crate::execution) enum CountFrom {
+    /// The start of the run.
+    Start,
+    /// The start of the call with this id.
+    Call(u32),
+    /// An earlier fault. Each node has its own count, because one that is stopped restarts first.
+    Fault { origin: Origin, node: NodeId },
+}
+
+/// Whether an anchor counts from the start of a fault, a call or a boot, or from its end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::execution) enum Moment {
+    Start,
+    End,
+}
 
 /// A scheduled action.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +59,20 @@ pub(in crate::execution) enum Due {
     Wake,
     /// The deadline of the run.
     End,
+}
+
+impl Due {
+    /// Returns the action for which the kernel has stopped a thread.
+    ///
+    /// The kernel identifies a stop by one number, so each kind of action has a range of those:
+    /// see [`FIRST_STOP`] and [`FIRST_CALL_STOP`].
+    pub(in crate::execution) fn of_stop(number: usize) -> Self {
+        match number {
+            FIRST_CALL_STOP.. => Self::Release((number - FIRST_CALL_STOP) as u32),
+            FIRST_STOP.. => Self::ServiceFault((number - FIRST_STOP) as u32),
+            fault_index => Self::Act(Act::Strike(fault_index)),
+        }
+    }
 }
 
 /// The scheduled actions, and the progress of the anchors that schedule others.

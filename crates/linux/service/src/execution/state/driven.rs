@@ -17,8 +17,8 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) watched: Option<BTreeSet<NodeId>>,
     /// How long the clients have taken in the first run.
     pub(in crate::execution) calm_length: Duration,
-    /// The clients whose commands have not ended.
-    pub(in crate::execution) running: Vec<Option<u16>>,
+    /// The commands of the workload that have not ended, oldest first.
+    pub(in crate::execution) running: Vec<RunningCommand>,
     /// The failures of the first run, which goes on after them.
     pub(in crate::execution) failures: Vec<Anomaly>,
     /// When the clients start, if they are programs.
@@ -48,6 +48,15 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) repeatable: Vec<u64>,
     pub(in crate::execution) inspection: Option<Inspection>,
     pub(in crate::execution) recovery: Recovery,
+}
+
+/// A command of the workload that has not ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::execution) enum RunningCommand {
+    /// The client with this number.
+    Client(u16),
+    /// The final command. The setup and the script share its machine, and count as it.
+    Final,
 }
 
 /// The state of a run's recovery.
