@@ -50,9 +50,16 @@ pub(crate) fn join_disks(_: &[u8], _: &[u8]) -> Vec<u8> {
     Vec::new()
 }
 
-pub(crate) fn import_disks(_: Vec<String>, _: &[u8]) {}
+pub(crate) fn import_disks(_: Vec<String>, _: &[u8]) -> Result<(), String> {
+    Ok(())
+}
 
-pub(crate) fn store_disks() -> std::io::Result<Option<(Vec<String>, PathBuf, std::fs::File)>> {
+pub(crate) struct StoredDisks {
+    pub(crate) names: Vec<String>,
+    pub(crate) path: PathBuf,
+}
+
+pub(crate) fn store_disks() -> std::io::Result<Option<StoredDisks>> {
     Ok(None)
 }
 

@@ -90,7 +90,7 @@ pub fn campaign_from(
     let mut options = options::current();
     let mut preparation = FirstRun::default();
     if let Some((Prepared { names, run, .. }, disks)) = prepared {
-        execution::import_disks(names, &disks);
+        execution::import_disks(names, &disks).map_err(Error::NotStarted)?;
         options.resumes_at = run.date;
         preparation = run;
     }
@@ -170,7 +170,7 @@ fn fork_servers(
             })?;
 
             let stored =
-                disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
+                disks.as_ref().as_ref().map(|file| (file.names.clone(), file.path.clone()));
             let opening = Opening::Serve(stored, execution::export_images(), resumes_at);
             server.send(&opening, &crate::recording::export())?;
 
@@ -266,7 +266,7 @@ fn run_here(
     let saved = explorer::repro::parse(&AnyService, path, &text);
     let saved = saved.map_err(|error| error.to_string())?;
 
-    execution::import_disks(names, &disks);
+    execution::import_disks(names, &disks)?;
     execution::hide_outputs(outputs());
     if options::current().is_journey() {
         prepare::record(name, run.date)?;

@@ -156,7 +156,7 @@ fn run_steps(
 /// Records a journey in a helper too, for a process that runs one case and has no first run.
 pub(super) fn record(name: &str, resumes_at: Option<u64>) -> Result<(), String> {
     let stored = execution::store_disks().map_err(|error| error.to_string())?;
-    let disks = stored.as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
+    let disks = stored.as_ref().map(|file| (file.names.clone(), file.path.clone()));
     let images = execution::export_images();
 
     let opening = Opening::Record { name: name.to_owned(), disks, images, resumes_at };

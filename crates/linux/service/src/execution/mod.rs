@@ -45,10 +45,10 @@ pub(crate) use first_run::declare;
 pub(crate) use images::{export_images, image_inputs, import_images};
 pub use kernel::exit;
 pub(crate) use kernel::{IS_OPTIMIZED, disable_aslr, fork_each, gaps, hide_outputs, stepping_gap};
-pub(crate) use machines::jobs::exec_here;
-pub(crate) use machines::setup::{
+pub(crate) use machines::disk_transfer::{
     disk_hashes, export_disks, import_disks, join_disks, map_disks, store_disks,
 };
+pub(crate) use machines::jobs::exec_here;
 pub(crate) use run::run;
 pub use secrets::{mask_credentials, mask_signature};
 pub(crate) use state::{Body, SharedRun};

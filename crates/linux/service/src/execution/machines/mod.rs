@@ -13,9 +13,11 @@
 //! - `dependencies`: the hint for a service that exits during another's outage
 //! - `jobs`: commands that run to their end
 //! - `setup`: disks that are prepared once for all cases
+//! - `disk_transfer`: passes those disks to other processes
 
 pub(super) mod containers;
 mod dependencies;
+pub(super) mod disk_transfer;
 pub(super) mod executables;
 pub(super) mod exits;
 pub(super) mod jobs;

@@ -1,7 +1,9 @@
-//! Prepared disks. The first run of a test's body makes them, and every later run starts from them.
+//! Prepares disks in the first run of a test's body, so that every later run can start from them.
 //!
-//! Each step, a setup command or a host directory, gives an image of the whole disk. All fork
-//! servers map one file with the images, so cases share their pages until they change one.
+//! A *step* is a setup command, a host directory or a container's first start. Each gives an
+//! *image*, a snapshot of the machine's whole disk. The first run performs the step and keeps the
+//! image. A later run skips the step and restores the image. `disk_transfer` passes the images to
+//! other processes.
 
 use super::jobs::{JobOutput, show};
 use crate::execution::state::input::Input;
@@ -11,10 +13,7 @@ use explorer::output::describe_output;
 use kernel::{Image, control};
 use node::NodeId;
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io;
-use std::os::fd::AsRawFd as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -70,52 +69,8 @@ pub(in crate::execution) fn keep(state: &mut State) {
     PREPARED.get_or_init(|| std::mem::take(&mut state.startup.setups.images));
 }
 
-/// Returns the names and the bytes of the images, for another process.
-pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
-    let (names, images): (_, Vec<_>) = PREPARED.get().cloned().into_iter().flatten().unzip();
-    (names, Image::encode(&images))
-}
-
-/// Joins the bytes of two results of [`export_disks`]. Equal pages are stored once.
-pub(crate) fn join_disks(first: &[u8], second: &[u8]) -> Vec<u8> {
-    Image::encode(&[first, second].map(|bytes| Image::decode(bytes).unwrap_or_default()).concat())
-}
-
-/// Takes over the result of [`export_disks`].
-pub(crate) fn import_disks(names: Vec<String>, bytes: &[u8]) {
-    PREPARED
-        .get_or_init(|| names.into_iter().zip(Image::decode(bytes).unwrap_or_default()).collect());
-}
-
-/// Writes the images to a temporary file, if there are any. Returns their names, and a path at
-/// which other processes can open the file for as long as it stays open here.
-pub(crate) fn store_disks() -> io::Result<Option<(Vec<String>, PathBuf, File)>> {
-    let (names, images): (_, Vec<_>) = PREPARED.get().cloned().into_iter().flatten().unzip();
-    if images.is_empty() {
-        return Ok(None);
-    }
-    let file = Image::store(&images)?;
-    let path = format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
-    Ok(Some((names, path.into(), file)))
-}
-
-/// Takes over the result of [`store_disks`].
-pub(crate) fn map_disks(stored: Option<(Vec<String>, PathBuf)>) -> io::Result<()> {
-    let mut images = BTreeMap::new();
-    if let Some((names, path)) = stored {
-        images.extend(names.into_iter().zip(Image::map(&File::open(path)?)?));
-    }
-    PREPARED.get_or_init(|| images);
-    Ok(())
-}
-
-/// Returns the name and the hash of each image.
-pub(crate) fn disk_hashes() -> Vec<(String, u64)> {
-    let images = PREPARED.get().into_iter().flatten();
-    images.map(|(name, image)| (name.clone(), image.digest())).collect()
-}
-
 impl SharedRun {
+    /// Runs a setup command as a step. If it fails, the test has a mistake, and the run ends.
     pub(crate) async fn set_up(&self, node: NodeId, command: &Command) {
         let Some(step) = self.state().begin_step(node) else { return };
         let _running = self.time_step(node, &format!("the setup {}", show(command)));
@@ -125,7 +80,12 @@ impl SharedRun {
             let state = self.state();
             (state.topology[node].id, state.topology.name(node))
         };
-        if let Some(output) = output.ok().filter(|output| !output.status.success()) {
+
+        let output = match output {
+            Ok(output) => output,
+            Err(error) => return self.refuse(format!("the setup cannot run: {error}")).await,
+        };
+        if !output.status.success() {
             let command = show(command);
             let how = describe_output(&output);
             return self.refuse(format!("{name}: the setup {command} ends with {how}")).await;
@@ -133,19 +93,21 @@ impl SharedRun {
         self.end_step(machine, step, began);
     }
 
-    /// Replaces the deadline with a step's [`time_limit`], until the result is dropped.
+    /// Sets the timing for a step that runs a program.
+    ///
+    /// The step gets its [`time_limit`] in place of the deadline, until the result is dropped. The
+    /// kernel also changes to the sleeps and the asynchronous I/O of earlier releases, for the rest
+    /// of this run: saved cases start from this disk too, so its bytes must not change.
     pub(super) fn time_step(&self, node: NodeId, description: &str) -> RunningStep<'_> {
         self.state().startup.setups.running.insert(node, description.to_owned());
-
-        // Cases of earlier releases start from this disk too, and need the same bytes.
         control::use_old_timing();
 
-        // The first run takes no snapshots. It renews its deadline at each offer.
+        // The first run takes no snapshots, but renews its deadline whenever one is offered.
         kernel::offer_snapshot();
         RunningStep { shared: self, node }
     }
 
-    /// Keeps the disk that a step has left, which has begun at this time.
+    /// Keeps a machine's disk as the image of a step, which has begun at the virtual time `began`.
     pub(in crate::execution) fn end_step(&self, machine: kernel::Id, step: String, began: u64) {
         // The command may have left a server running.
         control::crash(machine);
@@ -169,6 +131,7 @@ impl SharedRun {
         setups.images.insert(step, image);
     }
 
+    /// Replaces a machine's disk with a directory of the host, as a step.
     pub(crate) fn load_disk(&self, node: NodeId, directory: &Path) {
         let mut state = self.state();
         let Some(step) = state.begin_step(node) else { return };
