@@ -17,9 +17,9 @@
 //!
 //! # A complete test
 //!
-//! This file goes in `tests`. Remove the line with `cx.force`, and the test fails: after a crash,
-//! the server has forgotten who holds the lease. The crate's page explains
-//! [how to read the failure](crate#read-and-replay-a-failure).
+//! Copy this to a file in `tests`, and wrap its last lines in a `#[test]` function. Remove the line
+//! with `cx.force`, and the test fails: after a crash, the server has forgotten who holds the
+//! lease. The crate's page explains [how to read the failure](crate#read-and-replay-a-failure).
 //!
 //! ```
 //! use tribunal::prelude::*;
@@ -141,6 +141,8 @@
 //!
 //! - **A crash drops the node.** Tribunal creates another with [`Node::new`], and passes the
 //!   surviving log to [`Node::on_start`].
+//! - **A node never sees a disk's errors.** A failed sync or a full disk crashes it, and a corrupt
+//!   log keeps it from starting.
 //! - **A request can arrive again,** at any node and with the same [`RequestId`]. Messages can be
 //!   lost, duplicated, delayed and reordered. [`Cx`] has an example with two nodes.
 //! - **A node must be deterministic.** Use `BTreeMap` instead of `HashMap`, and take time and

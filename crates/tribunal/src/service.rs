@@ -60,8 +60,11 @@
 //!   8.0 ms   ok Fetched(0)
 //! ```
 //!
-//! To survive a crash, a service must keep its files in [`Machine::folder`]. To test an executable
-//! instead of a function, such as your own binary or PostgreSQL, start it with [`Machine::run`].
+//! To survive a crash, a service must keep its files in [`Machine::folder`]. That disk can also
+//! fill up or fail a sync. A service that then gives up needs [`Machine::restart_on_exit`].
+//!
+//! To test an executable instead of a function, such as your own binary or PostgreSQL, start it
+//! with [`Machine::run`].
 //!
 //! # Your own operations and model
 //!

@@ -54,8 +54,10 @@ impl Machine {
     /// Returns the directory of the machine's disk, which starts empty. Faults affect no other
     /// files.
     ///
-    /// Synced data survives every crash, and a power loss may discard the rest. The path differs
-    /// between runs, so do not include it in the answers that clients record.
+    /// Use it through `std::fs`, `tokio::fs` or any library. Synced data survives every crash, and
+    /// a power loss may discard the rest. That includes a new name or a rename, until its directory
+    /// is synced. The path differs between runs, so do not include it in the answers that clients
+    /// record.
     ///
     /// # Examples
     ///

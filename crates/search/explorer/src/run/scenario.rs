@@ -131,7 +131,7 @@ pub trait Scenario: Send + Sync + 'static {
     /// the shrinker removes a node or simplifies the operation.
     fn fit(&self, _op: &mut OpOf<Self>, _nodes: &[ConfigOf<Self>]) {}
 
-    /// Returns the nodes to which a client may send its first attempt.
+    /// Returns the nodes to which a client may send its first attempt. The default is all nodes.
     fn entries(&self, nodes: &[ConfigOf<Self>], _client: u16) -> Vec<NodeId> {
         (0..nodes.len() as u16).map(NodeId).collect()
     }
@@ -325,6 +325,7 @@ pub trait Scenario: Send + Sync + 'static {
     }
 
     /// Creates a check that runs after every step. Each run gets a new one, so it may keep state.
+    /// The first [`Verdict::Violated`] that it returns fails the case.
     #[doc(alias = "safety")]
     fn invariant(&self) -> impl FnMut(&dyn ClusterView<Self::Node>) -> Verdict
     where

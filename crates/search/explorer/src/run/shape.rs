@@ -50,6 +50,7 @@ pub struct Shape {
     pub faults: Faults,
     /// Whether random cases include [`FaultKind::Reboot`]. The default search, the systematic one
     /// and fuzz targets have other cases too, which use reboots whenever `faults` allows them.
+    /// The default is `false`.
     pub reboots: bool,
     /// Whether some cases use ordered connections instead of datagrams.
     pub streams: bool,
