@@ -2,6 +2,7 @@
 
 use crate::host::with_kernel;
 use crate::id::Id;
+use crate::net::dns::NameFault;
 use std::net::Ipv4Addr;
 
 /// Gives a machine another host name.
@@ -21,5 +22,33 @@ pub fn masquerade(machine: Id, other: Id) {
         let [own, shown] = [machine, other].map(|id| kernel.machines[id.0].ip);
         kernel.net.shown_addresses.insert(own.into(), shown.into());
         kernel.net.share_ports(machine, other);
+    });
+}
+
+/// Moves a machine whose process is not running to another address.
+pub fn set_ip(machine: Id, ip: Ipv4Addr) {
+    with_kernel(|kernel| kernel.move_machine(machine, ip));
+}
+
+/// Makes programs find the other machines through a name server.
+pub fn start_name_server() {
+    with_kernel(|kernel| kernel.net.has_name_server = true);
+}
+
+/// Hides a machine's names from containers whenever it has no running process, as Docker does.
+pub fn hide_name_while_down(machine: Id) {
+    with_kernel(|kernel| kernel.net.hidden_while_down.insert(machine));
+}
+
+/// Adds a fault on lookups. [`heal_network`](super::heal_network) ends it, unless it hits the
+/// test's machine too.
+pub fn add_name_fault(fault: NameFault) {
+    with_kernel(|kernel| kernel.net.name_faults.push(fault));
+}
+
+/// Ends the faults on a machine's names that hit the test's machine too.
+pub fn restore_name(machine: Id) {
+    with_kernel(|kernel| {
+        kernel.net.name_faults.retain(|fault| fault.machine != machine || !fault.hits_test)
     });
 }

@@ -1,6 +1,6 @@
 //! The controls for a failing drive: syncs that do not end, and files that change by themselves.
 
-use super::with_disk;
+use super::disks::with_disk;
 use crate::host::with_kernel;
 use crate::id::Id;
 use crate::scheduler::Channel;

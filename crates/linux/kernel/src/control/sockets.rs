@@ -1,4 +1,4 @@
-//! The controls that tell how a server serves its clients, and that size its buffers.
+//! Reports on the machines' TCP connections, and shrinks their buffers.
 
 use crate::host::with_kernel;
 use crate::id::Id;
@@ -6,7 +6,7 @@ use crate::machine::Traffic;
 use crate::net::{Abandoned, Answer, HttpLink};
 
 /// Gives a machine's later TCP connections with other machines small buffers, until
-/// [`heal_network`](super::heal_network). The log has `fault` wherever that has an effect.
+/// [`heal_network`](super::heal_network). `fault` is the id that the log gives to their effects.
 pub fn shrink_buffers(machine: Id, fault: u32) {
     with_kernel(|kernel| kernel.machines[machine.0].small_buffers = Some(fault));
 }

@@ -40,23 +40,28 @@ pub struct Preempted {
     pub call: Option<String>,
     /// The file or the socket of that call.
     pub target: Option<String>,
-    /// The function and the line. Only the last few have that, and only with
+    /// The function and the line. Only the last few preemptions have these, and only with
     /// [`Config::backtraces`](crate::Config::backtraces).
     pub code: Option<String>,
 }
 
 /// Returns the preemptions so far. A [`Schedule`] that lists them gives the same run.
 pub fn preemptions() -> Vec<Preempted> {
-    /// Each takes about 0.1 s, and a story shows no more.
+    /// Resolving a stack takes about 0.1 s, and a report shows no more than this many.
     const MAX_PLACES: usize = 6;
     with_kernel(|kernel| {
-        let (all, project) = (&kernel.scheduler.preempted, kernel.fs.host_path("".as_ref()));
+        let all = &kernel.scheduler.preempted;
+        let project = kernel.fs.host_path("".as_ref());
+
+        // The place in the code for each index in `all`: first of programs, then of closures.
+        let mut places = BTreeMap::new();
         let mut symbols = Symbols::default();
         let stacks = all.iter().enumerate().filter_map(|(at, own)| Some((at, own.stack.as_ref()?)));
-        let stacks = stacks.rev().take(MAX_PLACES);
-        let mut places = BTreeMap::from_iter(
-            stacks.filter_map(|(index, stack)| Some((index, symbols.describe(stack, &project)?))),
-        );
+        for (index, stack) in stacks.rev().take(MAX_PLACES) {
+            if let Some(place) = symbols.describe(stack, &project) {
+                places.insert(index, place);
+            }
+        }
         places.extend(crate::host::stop_places(&project, MAX_PLACES));
 
         let describe = |(index, own): (usize, &scheduler::Preempted)| Preempted {

@@ -1,4 +1,6 @@
-//! The links between machines, and their faults.
+//! The links between machines: how long a packet takes, whether it arrives, and what is logged.
+//!
+//! A *link* carries packets in one direction. All times are in nanoseconds.
 
 use super::Event;
 use super::tcp::Segment;
@@ -8,13 +10,53 @@ use crate::id::Id;
 use crate::log::{Activity, Message, PacketFault};
 use crate::machine::Purpose;
 use crate::state::{self, Kernel};
-use node::{Rng, mix};
+use node::{Map, Rng, mix};
 use std::collections::BTreeMap;
 use world::parts::nanos;
 
 /// The most bytes that are captured in one run, and of one stream.
 const MAX_CAPTURED: usize = 64 << 20;
 const MAX_STREAM: usize = 8 << 20;
+/// The least latency of a loopback packet that is not immediate, and the most that is added to it.
+const LOOPBACK_LATENCY: u64 = 10_000;
+const LOOPBACK_JITTER: u64 = 20_000;
+
+/// The latency that the test adds to the drawn one.
+#[derive(Default)]
+pub(crate) struct BaseLatency {
+    /// The latency of the links that `by_link` omits.
+    pub(crate) default: u64,
+    pub(crate) by_link: Map<(Id, Id), u64>,
+}
+
+/// The start of what was sent on each TCP stream of a run with programs.
+#[derive(Default)]
+pub(crate) struct Captured {
+    pub(crate) streams: Map<u64, Vec<u8>>,
+    total_len: usize,
+}
+
+/// A time during which the older TCP connections get no packets.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Standstill {
+    /// The number of the first connection that is not affected.
+    first_new: usize,
+    ends_at: u64,
+}
+
+/// The place of some bytes in a TCP [stream](Message::stream).
+#[derive(Clone, Copy)]
+pub(super) struct Position {
+    pub(super) stream: u64,
+    pub(super) offset: u64,
+}
+
+/// What faults do to one packet.
+#[derive(Clone, Copy)]
+pub(super) struct PacketFate {
+    pub(super) is_lost: bool,
+    pub(super) delay: u64,
+}
 
 pub(crate) struct Packet {
     pub(super) from: Id,
@@ -46,6 +88,7 @@ impl Kernel {
         from == to && self.config.network.delay == 0
     }
 
+    /// Draws the later packets to and from a machine from `key`, whatever was sent before.
     pub(crate) fn rekey_links(&mut self, machine: Id, key: u64) {
         let first_new = self.net.connections.count();
         self.net.keys.insert(machine, LinkKey { key, first_new, draws: BTreeMap::new() });
@@ -57,11 +100,14 @@ impl Kernel {
         let Some(link) = self.net.keys.get_mut(if is_outgoing { &from } else { &to }) else {
             return self.machines[from.0].rng(self.config.seed, Purpose::Link(to));
         };
-        // The last packets of an older connection must not shift the draws of a newer one.
+
+        // The last packets of an older connection must not shift the draws of a newer one. So the
+        // newer ones are numbered from 1, while the older ones and the datagrams all get 0.
         let first = Some(link.first_new);
-        let ordinal =
-            if connection < first { 0 } else { link.draws.range(first..connection).count() + 1 };
+        let is_new = connection >= first;
+        let ordinal = if is_new { link.draws.range(first..connection).count() + 1 } else { 0 };
         let ordinal = ordinal as u64;
+
         let nth = &mut link.draws.entry(connection).or_default()[usize::from(is_outgoing)];
         *nth += 1;
         Rng::at(mix(self.config.seed, link.key), [2 * ordinal + u64::from(is_outgoing), *nth])
@@ -70,13 +116,15 @@ impl Kernel {
     /// Draws the latency of a packet that is not delayed.
     pub(super) fn latency(&self, from: Id, to: Id, rng: &mut Rng) -> u64 {
         if from == to {
-            return 10_000 + rng.below(20_000);
+            return LOOPBACK_LATENCY + rng.below(LOOPBACK_JITTER);
         }
+
         let network = &self.config.network;
-        let (fastest, slowest) = (nanos(network.fastest), nanos(network.slowest));
+        let fastest = nanos(network.fastest);
+        let slowest = nanos(network.slowest);
         let extra = self.net.extra_latency.get(&(from, to)).copied().unwrap_or(0);
-        let (usual, links) = &self.net.base_latency;
-        let extra = extra.saturating_add(*links.get(&(from, to)).unwrap_or(usual));
+        let BaseLatency { default, by_link } = &self.net.base_latency;
+        let extra = extra.saturating_add(*by_link.get(&(from, to)).unwrap_or(default));
         (fastest + rng.below(slowest.saturating_sub(fastest) + 1)).saturating_add(extra)
     }
 
@@ -92,23 +140,31 @@ impl Kernel {
         if delayed { rng.below(nanos(network.tail).max(1)) } else { 0 }
     }
 
-    /// Counts a packet. Takes whether it is lost and its delay, as drawn at random, and returns
-    /// them with the packet's triggers applied. Each fault is logged with the text from `describe`.
+    /// Counts a packet, and returns the fate that was drawn for it with its triggers applied. Each
+    /// fault is logged with the text from `describe`.
     pub(super) fn apply_faults(
         &mut self,
         link @ (from, to): (Id, Id),
-        (mut is_lost, mut delay): (bool, u64),
+        drawn @ PacketFate { mut is_lost, mut delay }: PacketFate,
         describe: impl Fn() -> String,
-    ) -> (bool, u64) {
+    ) -> PacketFate {
         self.machines[from.0].has_sent = true;
         let count = self.net.packets.entry(link).or_default();
         *count += 1;
         if !is_lost && delay == 0 && self.triggers.packets.is_empty() {
-            return (false, 0);
+            return drawn;
         }
-        let (packet, mut faults) = (*count, Vec::new());
-        faults.extend(is_lost.then_some((PacketFault::Loss, None)));
-        faults.extend((delay > 0).then_some((PacketFault::Delay(delay), None)));
+        let packet = *count;
+
+        // Each fault, with the number of its trigger unless it was drawn.
+        let mut faults = Vec::new();
+        if is_lost {
+            faults.push((PacketFault::Loss, None));
+        }
+        if delay > 0 {
+            faults.push((PacketFault::Delay(delay), None));
+        }
+
         let fired = self.triggers.packets.extract_if(.., |trigger| {
             trigger.nth = trigger.nth.saturating_sub((trigger.link == link).into());
             trigger.link == link && trigger.nth == 0
@@ -120,13 +176,15 @@ impl Kernel {
             }
             faults.push((trigger.fault, Some(trigger.number)));
         }
+
         for (fault, number) in faults {
             let activity = Activity::Packet(fault, number);
             self.record(from, activity, Some(to), describe(), &[]).packet = packet;
         }
-        (is_lost, delay)
+        PacketFate { is_lost, delay }
     }
 
+    /// Starts to hold a link's packets back, or delivers the held ones in order.
     pub(crate) fn hold_link(&mut self, link: (Id, Id), is_held: bool) {
         if is_held {
             self.net.held.entry(link).or_default();
@@ -135,8 +193,10 @@ impl Kernel {
         }
     }
 
-    pub(crate) fn hold_connections(&mut self, time: u64) {
-        self.net.standstill = (self.net.connections.count(), self.now + time);
+    /// Holds back the packets of the TCP connections that exist now.
+    pub(crate) fn hold_connections(&mut self, nanos: u64) {
+        let first_new = self.net.connections.count();
+        self.net.standstill = Standstill { first_new, ends_at: self.now + nanos };
     }
 
     pub(super) fn schedule_arrival(&mut self, at: u64, packet: Packet) {
@@ -150,16 +210,18 @@ impl Kernel {
         }
     }
 
+    /// Hands a packet that has arrived to its protocol, unless a fault holds it back or drops it.
     pub(super) fn deliver(&mut self, packet: Packet) {
         if let Some(held) = self.net.held.get_mut(&(packet.from, packet.to)) {
             return held.push(packet);
         }
-        let (count, end) = self.net.standstill;
-        if self.now < end
-            && matches!(&packet.body, Body::Tcp(segment) if segment.connection() < count)
+        let Standstill { first_new, ends_at } = self.net.standstill;
+        if self.now < ends_at
+            && matches!(&packet.body, Body::Tcp(segment) if segment.connection() < first_new)
         {
-            return self.schedule_arrival(end, packet);
+            return self.schedule_arrival(ends_at, packet);
         }
+
         let Packet { from, to, body } = packet;
         // Whatever breaks a connection tells both ends, on either side of a partition.
         let is_notice = matches!(&body, Body::Tcp(segment) if self.is_broken(segment));
@@ -174,28 +236,27 @@ impl Kernel {
         }
     }
 
-    /// Keeps sent bytes for the decoders. Every run does, because one that is shown may continue
-    /// from a snapshot of another.
-    fn capture(&mut self, (stream, offset): (u64, u64), bytes: &[u8]) {
-        let (streams, total) = &mut self.net.captured;
-        if *total < MAX_CAPTURED && !self.programs.processes.is_empty() {
+    /// Keeps sent bytes for the protocol decoders of a trace. Every run does so, because a run that
+    /// is traced may continue from a snapshot of one that was not.
+    fn capture(&mut self, Position { stream, offset }: Position, bytes: &[u8]) {
+        let Captured { streams, total_len } = &mut self.net.captured;
+        if *total_len < MAX_CAPTURED && !self.programs.processes.is_empty() {
             let captured = streams.entry(stream).or_default();
             if captured.len() as u64 == offset && captured.len() < MAX_STREAM {
                 captured.extend(bytes);
-                *total += bytes.len();
+                *total_len += bytes.len();
             }
         }
     }
 
     /// Logs a send or a receive. For traffic within a machine, only the send is logged, with a hash
-    /// of the bytes and no description. `position` has a stream and the offset of the bytes in it,
-    /// and is `None` for a datagram.
+    /// of the bytes and no description. `position` is `None` for a datagram.
     pub(super) fn record_transfer(
         &mut self,
         machine: Id,
         activity: Activity,
         peer: Option<Id>,
-        position: Option<(u64, u64)>,
+        position: Option<Position>,
         bytes: &[u8],
     ) -> Option<&mut Message> {
         let Some(other) = peer.filter(|peer| *peer != machine) else {
@@ -206,10 +267,14 @@ impl Kernel {
         };
 
         let packet = self.net.packets.get(&(machine, other)).map_or(1, |count| count + 1);
-        if let Some((all, (stream, _))) = self.net.transcripts.get_mut(&machine).zip(position) {
-            all.entry(stream).or_default().extend(bytes);
+        if let Some(position) = position
+            && let Some(transcript) = self.net.transcripts.get_mut(&machine)
+        {
+            transcript.entry(position.stream).or_default().extend(bytes);
         }
-        if let Some(position) = position.filter(|_| activity == Activity::Send) {
+        if activity == Activity::Send
+            && let Some(position) = position
+        {
             self.capture(position, bytes);
         }
 
@@ -229,8 +294,11 @@ impl Kernel {
         let record = self.record(machine, activity, peer, text, bytes);
         record.excerpt = excerpt;
         record.packet = packet;
-        let (stream, start) = position.unwrap_or((record.payload, 0));
-        let bytes = start..start + bytes.len() as u64;
+
+        // A datagram is a stream of its own, which the hash of its contents identifies.
+        let whole_datagram = Position { stream: record.payload, offset: 0 };
+        let Position { stream, offset } = position.unwrap_or(whole_datagram);
+        let bytes = offset..offset + bytes.len() as u64;
         Some(record.message.insert(Message { stream, bytes, is_all_that_arrived: false }))
     }
 }

@@ -23,19 +23,19 @@ use crate::id::Id;
 use crate::state::{self, Kernel, TimerId};
 use crate::trigger::ConnectionFault;
 use inet::Ports;
-use link::{LinkKey, Packet};
+use link::{BaseLatency, Captured, LinkKey, Packet, Standstill};
 use node::{Map, Set};
 use std::collections::VecDeque;
 use std::net::IpAddr;
 
+/// The state of the network. A *link* is a sender and a receiver, in that order.
 #[derive(Default)]
 pub(crate) struct Net {
     /// The links, from one machine to another, that drop every packet.
     pub(crate) cut: Set<(Id, Id)>,
     /// The extra latency of links, in nanoseconds.
     pub(crate) extra_latency: Map<(Id, Id), u64>,
-    /// The latency that the test adds to every link, and to single ones instead, in nanoseconds.
-    pub(crate) base_latency: (u64, Map<(Id, Id), u64>),
+    pub(crate) base_latency: BaseLatency,
     /// Whether UDP sockets ignore the size of their receive buffers.
     pub(crate) has_unbounded_udp: bool,
     /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.
@@ -50,10 +50,8 @@ pub(crate) struct Net {
     pub(crate) closings: Vec<Closing>,
     /// For some machines, what they have sent and read on each stream.
     pub(crate) transcripts: Map<Id, Map<u64, Vec<u8>>>,
-    /// What was sent on each stream of a run with programs, and the number of those bytes.
-    pub(crate) captured: (Map<u64, Vec<u8>>, usize),
-    /// The connections with lower numbers get no packets before this time.
-    standstill: (usize, u64),
+    pub(crate) captured: Captured,
+    standstill: Standstill,
     /// The links that hold their packets back, with those packets.
     held: Map<(Id, Id), Vec<Packet>>,
     /// The number of packets on each link, without bare acknowledgements.
@@ -108,7 +106,7 @@ impl Kernel {
         self.flush_loopback();
     }
 
-    /// Ends the random faults of packets.
+    /// Ends the random faults of packets and lookups, and notes the timers that they have left.
     pub(crate) fn heal_network(&mut self) {
         self.net.is_healed = true;
         self.net.name_faults.retain(|fault| fault.hits_test);

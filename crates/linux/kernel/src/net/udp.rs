@@ -1,7 +1,7 @@
 //! UDP sockets. Between machines, a datagram can be lost, duplicated, delayed and reordered.
 
 use super::inet::{Binding, ETHERNET_MTU, LOOPBACK_MTU, Route, is_broadcast, is_group, overlap};
-use super::link::{Body, Packet};
+use super::link::{Body, Packet, PacketFate};
 use super::options::{DEFAULT_BUFFER, Opt};
 use super::socket::{Address, Ancillary, Common, Read, Received, Shutdown};
 use crate::errno::{Errno, fail};
@@ -312,10 +312,11 @@ impl Kernel {
         let is_duplicated = !is_lost && self.strikes(self.config.network.duplicate, &mut rng);
         for _ in 0..=u8::from(is_duplicated) {
             let at = self.now.saturating_add(self.latency(from, to, &mut rng));
-            let drawn = (is_lost, if is_lost { 0 } else { self.delay(from, to, &mut rng) });
+            let delay = if is_lost { 0 } else { self.delay(from, to, &mut rng) };
             let describe = || format!("datagram {}", preview::message(&datagram.bytes));
-            if let (false, delay) = self.apply_faults((from, to), drawn, describe) {
-                self.schedule_arrival(at.saturating_add(delay), packet());
+            let fate = self.apply_faults((from, to), PacketFate { is_lost, delay }, describe);
+            if !fate.is_lost {
+                self.schedule_arrival(at.saturating_add(fate.delay), packet());
             }
         }
     }

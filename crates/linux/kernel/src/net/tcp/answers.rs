@@ -3,8 +3,10 @@
 //! This is one of the ways in which `breaks` ends a connection: the server sees it close, and the
 //! caller reads a status first. The proxy takes all that the caller still sends, because a reset
 //! would hide that status. An error may *repeat* for the caller's next attempts, to outlast the
-//! retries of its library. A send *opens* a message if it is the first on which its receiver could
-//! act.
+//! retries of its library.
+//!
+//! An error can replace a request or a reply only at the send that *opens* it. That is the first
+//! send of the message on which its receiver could act.
 
 use super::State;
 use super::output::{Content, Flow, Segment};
@@ -23,7 +25,7 @@ const SECOND: u64 = 1_000_000_000;
 const RETRY_GAP: u64 = 10 * SECOND;
 /// How long an error repeats, at most.
 const LONGEST_REPEAT: u64 = 60 * SECOND;
-/// Is added to the logged positions of an error's bytes, so that they match no send of the server.
+/// The shift of an error's bytes in the log, which keeps them from matching a send of the server.
 const FORGED_OFFSET: u64 = 1 << 48;
 
 /// Two machines that have had a connection which may carry HTTP.
@@ -55,7 +57,7 @@ struct Repeat {
 pub struct Answer {
     /// Its status.
     pub status: ErrorStatus,
-    /// Its place in the stream of replies.
+    /// The sequence number at which it starts in the stream from the server.
     pub sequence: u64,
     is_sent: bool,
 }
@@ -70,6 +72,7 @@ pub(super) struct Http {
 }
 
 impl Http {
+    /// Starts to parse a new connection's bytes as HTTP.
     pub(super) fn follow(&mut self, connection: usize) {
         self.conversations.insert(connection, Conversation::default());
     }
@@ -78,7 +81,7 @@ impl Http {
         self.conversations.remove(&connection);
     }
 
-    /// Returns the position at which the log has bytes that a socket reads at `offset`.
+    /// Returns the offset under which to log a read at `offset`. See [`FORGED_OFFSET`].
     pub(super) fn logged_offset(&self, flow: Option<Flow>, offset: u64) -> u64 {
         let callers = flow.filter(|flow| flow.initiator);
         match callers.and_then(|flow| self.answers.get(&flow.number)) {
@@ -106,7 +109,7 @@ impl Kernel {
         self.net.connections.http.repeats.clear();
     }
 
-    /// Follows a send, whose bytes have just been queued. Returns whether an error can replace it.
+    /// Parses a send, whose bytes have just been queued. Returns whether an error can replace it.
     pub(super) fn follow_http(&mut self, id: usize, bytes: &[u8]) -> bool {
         let socket = &self.net.tcp[id];
         let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return false };
@@ -122,13 +125,15 @@ impl Kernel {
             http.links.insert(HttpLink { caller: socket.common.machine, server: peer, transport });
         }
 
+        // Stop parsing bytes that cannot be followed, unless an error needs the conversation.
         if conversation.is_lost() && !opens && !http.answers.contains_key(&flow.number) {
             http.forget(flow.number);
         }
         opens && self.has_room_for_answer(id, bytes.len())
     }
 
-    /// Returns whether the connection is open, and an error would follow all earlier replies.
+    /// Returns whether the connection is open, and the server has sent all its earlier replies, so
+    /// that an error would follow them. `len` is the length of the current send.
     fn has_room_for_answer(&self, id: usize, len: usize) -> bool {
         let Some(other) = self.other_end(id).map(|other| &self.net.tcp[other]) else {
             return false;
@@ -162,6 +167,7 @@ impl Kernel {
         let so_far = self.now - repeat.began_at;
         repeat.ends_at = repeat.began_at + (2 * so_far + RETRY_GAP).min(LONGEST_REPEAT);
 
+        // Whatever the first error was, each retry gets a 503 before it reaches the server.
         let breakage = Breakage::Answer { status: ErrorStatus::UNAVAILABLE, repeats: 0 };
         let fault = ConnectionFault { phase: Phase::Request, breakage, ..repeat.fault };
         match &mut repeat.fault.breakage {

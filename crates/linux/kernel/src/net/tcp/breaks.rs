@@ -1,5 +1,9 @@
 //! Breaks single connections as a proxy or a NAT between their ends does, and logs how connections
 //! end.
+//!
+//! A [`ConnectionFault`] counts the handshakes or the sends that match it, and fires at its `nth`.
+//! A [`Cue`](crate::Cue) can instead place one on the send with a given label. The end that has
+//! connected sends *requests*, and the other end sends *replies*.
 
 use super::output::{Content, Flow, Segment};
 use super::{State, copy};
@@ -31,8 +35,10 @@ impl ConnectionFault {
         matches!(self.breakage, Breakage::Answer { .. })
     }
 
+    /// Returns whether the fault may hit a connection between two machines, in either direction.
     fn applies_to(&self, one: Id, other: Id) -> bool {
-        let selects = |a, b| self.ends.0 == a && self.ends.1.is_none_or(|peer| peer == b);
+        let (machine, peer) = self.ends;
+        let selects = |near, far| machine == near && peer.is_none_or(|peer| peer == far);
         one != other
             && (self.hits_test || ![one, other].contains(&Id::TEST))
             && (selects(one, other) || selects(other, one))
@@ -78,6 +84,7 @@ impl Kernel {
         self.net.tcp[other].flow.is_some_and(|its| its.number == flow.number).then_some(other)
     }
 
+    /// Applies a fault to connections that are open now, or else keeps it until its moment comes.
     pub(crate) fn arm_connection_fault(&mut self, mut fault: ConnectionFault) {
         if !fault.breakage.suits(fault.phase) {
             return;
@@ -85,13 +92,20 @@ impl Kernel {
 
         if fault.phase == Phase::Open {
             let mut open = self.open_connections(|one, other| fault.applies_to(one, other));
+            // An `nth` of 0 selects all of them. Any other wraps around, so that it finds one.
             if fault.nth > 0 && !open.is_empty() {
                 open = vec![open[(fault.nth as usize - 1) % open.len()]];
             }
             if fault.nth == 0 || !open.is_empty() {
-                return open.into_iter().for_each(|id| self.break_connection(id, &fault, ""));
+                for id in open {
+                    self.break_connection(id, &fault, "");
+                }
+                return;
             }
-            (fault.phase, fault.nth) = (Phase::Accepted, 1);
+
+            // No connection is open, so the fault hits the next one.
+            fault.phase = Phase::Accepted;
+            fault.nth = 1;
         }
         self.triggers.connections.push(fault);
     }
@@ -105,12 +119,15 @@ impl Kernel {
         let socket = &self.net.tcp[id];
         let flow =
             socket.flow.filter(|flow| !self.net.connections.broken.contains_key(&flow.number))?;
-        let (here, peer) = (socket.common.machine, flow.peer?);
+        let here = socket.common.machine;
+        let peer = flow.peer?;
+
         let due = self.triggers.connections.extract_if(.., |fault| {
             let counts = selects(fault) && fault.applies_to(here, peer);
             fault.nth = fault.nth.saturating_sub(counts.into());
             counts && fault.nth == 0
         });
+        // A connection breaks only once, so of several faults that are due, the last one wins.
         due.last()
     }
 
@@ -122,20 +139,23 @@ impl Kernel {
         }
     }
 
-    /// Completes the effect of a send to another machine, and applies its cue.
+    /// Adds the receiver and the stream to the [`Effect`](crate::Effect) that a send has just
+    /// logged. Then applies any delay, stall or later break that a cue has placed on the send.
     fn note_send(&mut self, id: usize, is_answerable: bool) {
-        let (here, flow) = (self.net.tcp[id].common.machine, self.net.tcp[id].flow);
-        let Some(flow @ Flow { peer: Some(peer), .. }) = flow else { return };
+        let socket = &self.net.tcp[id];
+        let here = socket.common.machine;
+        let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
         let effect = self.triggers.effects.last_mut();
         if let Some(effect) =
             effect.filter(|effect| (effect.at, effect.machine) == (self.now, here))
         {
-            effect.sent = (peer != here).then_some((peer, flow.stream(true)));
+            effect.sent = (peer != here).then_some((peer, flow.outgoing_stream()));
             effect.is_answerable = is_answerable;
         }
 
         match self.triggers.after_send.take() {
             Some(Response::Delay(delay)) => {
+                // Later segments cannot overtake this time, so the whole direction is delayed.
                 let last =
                     &mut self.net.connections.arrivals[flow.number][usize::from(flow.initiator)];
                 *last = self.now.saturating_add(delay).max(*last);
@@ -179,7 +199,9 @@ impl Kernel {
             let is_possible = is_answerable && fault.breakage.suits(fault.phase);
             is_its_direction && (is_possible || !fault.is_answer())
         };
-        // A cue names its send, and only an error also depends on that send's direction.
+
+        // A cue has chosen this very send, so its fault applies in either direction. Only an HTTP
+        // error must still fit the send, because it replaces a request or a reply.
         let cued = self.triggers.at_send.take();
         let cued = cued.filter(|fault| !fault.is_answer() || selects(fault));
         let repeated = if is_answerable { self.take_repeat(id) } else { None };
@@ -205,13 +227,17 @@ impl Kernel {
         if kept == 0 {
             return self.break_connection(id, fault, " before a reply arrives");
         }
-        let (sequence, sender) = (socket.sender.next, &mut socket.sender);
+
+        let sender = &mut socket.sender;
+        let sequence = sender.next;
         let bytes = copy(&sender.buffer, sender.buffer.len() - len, kept);
         sender.next += kept as u64;
         self.send_segment(id, Content::Data { sequence, bytes, fin: false });
         self.break_connection(id, fault, &format!(" after {kept} of a reply's {len} bytes"));
     }
 
+    /// Tells both ends of a connection that it has broken, unless it goes silent, and logs that.
+    /// `when` is the end of the logged text.
     fn break_connection(&mut self, id: usize, fault: &ConnectionFault, when: &str) {
         let what = match fault.breakage {
             Breakage::Reset => "is reset",
@@ -225,23 +251,25 @@ impl Kernel {
         let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
         let here = socket.common.machine;
         let other = self.net.connections.sockets.get(&(peer, flow.remote, flow.local));
-        let sent = [socket.sender.next, other.map_or(0, |other| self.net.tcp[*other].sender.next)];
-        for (end, (from, flow)) in
-            [(here, flow), (peer, flow.reversed(here))].into_iter().enumerate()
-        {
+        let sent_here = socket.sender.next;
+        let sent_by_peer = other.map_or(0, |other| self.net.tcp[*other].sender.next);
+
+        // The proxy forges a last segment from each end, which acknowledges all that the other end
+        // has sent.
+        let directions = [
+            (here, flow, sent_here, sent_by_peer),
+            (peer, flow.reversed(here), sent_by_peer, sent_here),
+        ];
+        for (from, flow, sequence, acknowledged) in directions {
             let content = match fault.breakage {
                 Breakage::Reset => Content::Reset,
-                Breakage::Close => {
-                    Content::Data { sequence: sent[end], bytes: Vec::new(), fin: true }
-                }
+                Breakage::Close => Content::Data { sequence, bytes: Vec::new(), fin: true },
                 Breakage::Silence | Breakage::Answer { .. } => break,
             };
-            // The proxy has taken all that the other end has sent.
-            self.transmit(
-                from,
-                Segment { flow, acknowledged: sent[1 - end], window_end: 0, content },
-            );
+            self.transmit(from, Segment { flow, acknowledged, window_end: 0, content });
         }
+
+        // This comes last, because `transmit` does not deliver the segments of a broken connection.
         self.net.connections.broken.insert(flow.number, fault.breakage);
         let (client, server) = if flow.initiator { (here, peer) } else { (peer, here) };
         self.record(server, Activity::Break(fault.id), Some(client), format!("{what}{when}"), &[]);
@@ -251,7 +279,8 @@ impl Kernel {
     pub(super) fn note_closing(&mut self, id: usize, verb: &'static str) {
         let socket = &self.net.tcp[id];
         let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
-        let (machine, stream) = (socket.common.machine, flow.stream(false));
+        let machine = socket.common.machine;
+        let stream = flow.incoming_stream();
         if peer != machine {
             self.net.closings.push(Closing { at: self.now, machine, peer, stream, verb });
             if self.triggers.watches_closings {

@@ -7,7 +7,7 @@
 use super::timers::MIN_TIMEOUT;
 use super::{Sender, copy};
 use crate::id::Id;
-use crate::net::link::{Body, Packet};
+use crate::net::link::{Body, Packet, PacketFate};
 use crate::state::Kernel;
 use std::net::SocketAddr;
 use wire::preview;
@@ -30,9 +30,14 @@ pub(super) struct Flow {
 }
 
 impl Flow {
-    /// Returns a number for one direction of the connection, on which both ends agree.
-    pub(super) fn stream(self, is_outgoing: bool) -> u64 {
-        2 * self.number as u64 + u64::from(self.initiator == is_outgoing)
+    /// Returns the number of the stream that this end sends, on which both ends agree.
+    pub(super) fn outgoing_stream(self) -> u64 {
+        2 * self.number as u64 + u64::from(self.initiator)
+    }
+
+    /// Returns the number of the stream that this end receives.
+    pub(super) fn incoming_stream(self) -> u64 {
+        2 * self.number as u64 + u64::from(!self.initiator)
     }
 
     /// Returns the connection as the other end sees it. `machine` is this end's machine.
@@ -98,15 +103,21 @@ impl Kernel {
         let end = sequence + bytes.len() as u64;
         let fin = fin == Some(end);
         socket.sender.next = end + u64::from(fin);
-        let (from, to) = (socket.common.machine, socket.peer_machine());
-        if let Some(to) = to.filter(|to| bytes.len() > 1 && !self.is_immediate(from, *to)) {
+
+        let from = socket.common.machine;
+        if let Some(to) = socket.peer_machine()
+            && bytes.len() > 1
+            && !self.is_immediate(from, to)
+        {
             let mut rng = self.link_rng(from, to, self.net.tcp[id].flow.map(|flow| flow.number));
             if rng.below(SPLIT_ONE_IN) == 0 && !self.net.keeps_writes_whole {
                 let rest = bytes.split_off(1 + rng.below(bytes.len() as u64 - 1) as usize);
                 self.send_segment(id, Content::Data { sequence, bytes, fin: false });
-                (sequence, bytes) = (end - rest.len() as u64, rest);
+                sequence = end - rest.len() as u64;
+                bytes = rest;
             }
         }
+
         if fin || !bytes.is_empty() {
             self.send_segment(id, Content::Data { sequence, bytes, fin });
         }
@@ -126,7 +137,8 @@ impl Kernel {
         let Some(flow) = socket.flow else { return };
         let window_end = socket.window_end().max(socket.receiver.window_end);
         socket.receiver.window_end = window_end;
-        let (from, acknowledged) = (socket.common.machine, socket.receiver.next);
+        let from = socket.common.machine;
+        let acknowledged = socket.receiver.next;
         self.transmit(from, Segment { flow, acknowledged, window_end, content });
     }
 
@@ -136,8 +148,13 @@ impl Kernel {
         self.transmit(from, Segment { flow, acknowledged: 0, window_end: 0, content });
     }
 
+    /// Sends a segment. On a broken connection, the proxy that has broken it responds instead.
     pub(super) fn transmit(&mut self, from: Id, segment: Segment) {
-        let Some(to) = segment.flow.peer.filter(|_| self.machines[from.0].powered) else { return };
+        let Some(to) = segment.flow.peer else { return };
+        if !self.machines[from.0].powered {
+            return;
+        }
+
         match (self.net.connections.broken.get(&segment.flow.number), &segment.content) {
             (None, _) => self.put_on_link(from, to, segment),
             (Some(Breakage::Silence), _) | (_, Content::Ack | Content::Reset) => {}
@@ -146,12 +163,13 @@ impl Kernel {
             }
             // Whatever has broken the connection no longer knows it.
             (Some(Breakage::Reset | Breakage::Close | Breakage::Answer { .. }), _) => {
-                let (flow, content) = (segment.flow.reversed(from), Content::Reset);
-                self.put_on_link(to, from, Segment { flow, content, ..segment });
+                let flow = segment.flow.reversed(from);
+                self.put_on_link(to, from, Segment { flow, content: Content::Reset, ..segment });
             }
         }
     }
 
+    /// Draws a segment's latency and faults, and schedules its arrival.
     pub(super) fn put_on_link(&mut self, from: Id, to: Id, segment: Segment) {
         let Some(segment) = self.pass_unless_stalled(segment) else { return };
         let Flow { number, initiator, .. } = segment.flow;
@@ -160,16 +178,19 @@ impl Kernel {
         if self.is_immediate(from, to) {
             return self.net.loopback.push_back(packet(segment));
         }
+
         let mut rng = self.link_rng(from, to, Some(number));
         let mut at = self.now.saturating_add(self.latency(from, to, &mut rng));
         // Nothing queues behind a bare acknowledgement, since the next segment repeats it.
         if !is_ack && from != to {
             let is_lost = self.strikes(self.config.network.loss, &mut rng);
-            let drawn = (is_lost, self.delay(from, to, &mut rng));
-            let (is_lost, delay) =
+            let drawn = PacketFate { is_lost, delay: self.delay(from, to, &mut rng) };
+            let PacketFate { is_lost, delay } =
                 self.apply_faults((from, to), drawn, || segment.content.describe());
             at = at.saturating_add(delay).saturating_add(if is_lost { MIN_TIMEOUT } else { 0 });
         }
+
+        // A segment never overtakes an earlier one in its direction.
         let last = &mut self.net.connections.arrivals[number][usize::from(initiator)];
         at = at.max(last.saturating_add(1));
         if !is_ack {

@@ -43,7 +43,7 @@ impl Kernel {
         let timer = self.set_timer(ends_at, state::Event::Net(Event::StallEnd));
         self.net.connections.stalled = Some(Stalled {
             socket,
-            stream: flow.stream(true),
+            stream: flow.outgoing_stream(),
             receiver,
             began_at: self.now,
             extra,
@@ -60,7 +60,7 @@ impl Kernel {
     /// Keeps a segment of the stalled stream, and returns any other.
     pub(super) fn pass_unless_stalled(&mut self, segment: Segment) -> Option<Segment> {
         match &mut self.net.connections.stalled {
-            Some(stalled) if stalled.stream == segment.flow.stream(true) => {
+            Some(stalled) if stalled.stream == segment.flow.outgoing_stream() => {
                 stalled.segments.push(segment);
                 None
             }

@@ -1,0 +1,127 @@
+//! The controls of the network: its links, its connections and their faults.
+//!
+//! A *link* carries the packets from one machine to another, so two machines have two links.
+
+use crate::host::with_kernel;
+use crate::id::Id;
+use crate::net::Closing;
+use crate::trigger::ConnectionFault;
+use std::net::SocketAddr;
+
+/// Breaks a connection, now or when the fault's moment comes.
+pub fn break_connection(fault: ConnectionFault) {
+    with_kernel(|kernel| kernel.arm_connection_fault(fault));
+}
+
+/// Returns whether a machine has an established connection that it has opened to another.
+pub fn has_connection(machine: Id) -> bool {
+    with_kernel(|kernel| {
+        !kernel.open_connections(|from, to| from == machine && to != from).is_empty()
+    })
+}
+
+/// Returns the closings of connections so far, after the first `skip`.
+pub fn closings(skip: usize) -> Vec<Closing> {
+    with_kernel(|kernel| kernel.net.closings[skip..].to_vec())
+}
+
+/// Sets whether each closing of a connection is an [`interrupt`](super::interrupt).
+pub fn watch_closings(watches: bool) {
+    with_kernel(|kernel| kernel.triggers.watches_closings = watches);
+}
+
+/// Returns what a machine has sent and read on each TCP [stream](crate::Message::stream) since this
+/// was last called for it.
+pub fn take_transcript(machine: Id) -> node::Map<u64, Vec<u8>> {
+    with_kernel(|kernel| std::mem::take(kernel.net.transcripts.entry(machine).or_default()))
+}
+
+/// Takes the start of what was sent on each TCP stream, if the run has programs.
+pub fn take_captured() -> node::Map<u64, Vec<u8>> {
+    with_kernel(|kernel| std::mem::take(&mut kernel.net.captured.streams))
+}
+
+/// Holds back the packets of all TCP connections that are open now.
+pub fn hold_connections(nanos: u64) {
+    with_kernel(|kernel| kernel.hold_connections(nanos));
+}
+
+/// Returns the TCP addresses on which a machine listens.
+pub fn listeners(machine: Id) -> Vec<SocketAddr> {
+    with_kernel(|kernel| kernel.tcp_listeners(machine))
+}
+
+/// Returns the first machine and port that refused another machine's connection although it had a
+/// listener, on a different address such as 127.0.0.1.
+pub fn unreachable_listener() -> Option<(Id, u16)> {
+    with_kernel(|kernel| kernel.net.unreachable_listener)
+}
+
+/// Sets whether packets from one machine reach another.
+pub fn connect(from: Id, to: Id, open: bool) {
+    with_kernel(|kernel| match open {
+        true => kernel.net.cut.remove(&(from, to)),
+        false => kernel.net.cut.insert((from, to)),
+    });
+}
+
+/// Starts to hold the packets from one machine to another, or delivers the held ones in order.
+pub fn hold(from: Id, to: Id, is_held: bool) {
+    with_kernel(|kernel| kernel.hold_link((from, to), is_held));
+}
+
+/// Makes the log count each link's packets from 1 again.
+pub fn restart_packet_counts() {
+    with_kernel(|kernel| kernel.net.packets.clear());
+}
+
+/// Returns whether a machine has sent a packet since this was last called for it.
+pub fn take_has_sent(machine: Id) -> bool {
+    with_kernel(|kernel| std::mem::take(&mut kernel.machines[machine.0].has_sent))
+}
+
+/// Returns the number of connections that programs have opened and not closed, dead or alive.
+pub fn held_connections() -> usize {
+    with_kernel(|kernel| kernel.held_connections())
+}
+
+/// Makes the latency and the fate of each later packet to or from a machine depend only on the
+/// seed, `key`, and its position in its connection since this call.
+pub fn rekey_links(machine: Id, key: u64) {
+    with_kernel(|kernel| kernel.rekey_links(machine, key));
+}
+
+/// Sets the latency that a link has on top of the drawn one. With `None`, this sets the default for
+/// the links that have no value of their own.
+pub fn set_latency(link: Option<(Id, Id)>, nanos: u64) {
+    with_kernel(|kernel| match link {
+        Some(link) => _ = kernel.net.base_latency.by_link.insert(link, nanos),
+        None => kernel.net.base_latency.default = nanos,
+    });
+}
+
+/// Sets the extra latency from one machine to another.
+pub fn slow_link(from: Id, to: Id, nanos: u64) {
+    with_kernel(|kernel| kernel.net.extra_latency.insert((from, to), nanos));
+}
+
+/// Makes every UDP socket queue any number of datagrams.
+pub fn lift_udp_buffer_limit() {
+    with_kernel(|kernel| kernel.net.has_unbounded_udp = true);
+}
+
+/// Sets whether TCP segments are split at random, which shortens reads. At first they are.
+pub fn split_writes(splits: bool) {
+    with_kernel(|kernel| kernel.net.keeps_writes_whole = !splits);
+}
+
+/// Ends the random delay, loss and duplication of packets.
+pub fn heal_network() {
+    with_kernel(|kernel| kernel.heal_network());
+}
+
+/// Returns the time of the next arrival or retransmission that was pending at [`heal_network`].
+/// Until there is none, a connection may still be stalled by an earlier fault.
+pub fn network_backlog() -> Option<u64> {
+    with_kernel(|kernel| kernel.network_backlog())
+}
