@@ -82,7 +82,12 @@ impl Kind {
     /// Returns the inode number of a file that has no name. Both ends of a pipe have the same.
     pub(crate) fn inode_number(&self, file: FileId) -> u64 {
         const FIRST: usize = 1_000_000;
-        (FIRST + if let Self::Pipe(end) = self { 2 * end.pipe } else { 2 * file.0 + 1 }) as u64
+        // Pipes get the even numbers and other files the odd ones, so they never collide.
+        let offset = match self {
+            Self::Pipe(end) => 2 * end.pipe,
+            _ => 2 * file.0 + 1,
+        };
+        (FIRST + offset) as u64
     }
 
     /// Returns whether `O_ASYNC` has an effect.
@@ -91,6 +96,7 @@ impl Kind {
     }
 }
 
+/// An entry of the closures' table.
 #[derive(Clone, Copy)]
 enum Slot {
     Free,
@@ -104,22 +110,32 @@ enum Slot {
     Stale,
 }
 
-/// The descriptors of a program's process, each with its file and its close-on-exec flag.
-type Table = BTreeMap<i32, (FileId, bool)>;
+/// A descriptor of a program's process.
+#[derive(Clone, Copy)]
+pub(crate) struct Entry {
+    pub(crate) file: FileId,
+    pub(crate) cloexec: bool,
+}
 
+/// The descriptors of a program's process, by their numbers.
+type Table = BTreeMap<i32, Entry>;
+
+/// All descriptor tables and open files of a simulation.
 #[derive(Default)]
 pub(crate) struct Descriptors {
     /// The program process whose call is being handled. With `None`, the closures' table is used.
     pub(crate) current: Option<Pid>,
     tables: Map<Pid, Table>,
+    /// The closures' table. Its first slot is the descriptor [`FIRST_FD`].
     slots: Vec<Slot>,
     /// The indices of the free slots.
     free: BTreeSet<usize>,
+    /// The files by their ids, which are not reused. A closed one is `None`.
     files: Vec<Option<OpenFile>>,
     /// The file on which each thread is blocked. It stays open even if its descriptor is closed.
     pub(crate) held: Map<ThreadId, FileId>,
     pub(crate) pipes: Vec<Pipe>,
-    /// The pipe behind each inode of one. Machines that share a named pipe do not share its data.
+    /// The index in `pipes` for each named pipe. Machines that share its inode do not share data.
     pub(crate) fifos: Map<(Id, Ino), usize>,
 }
 
@@ -143,7 +159,7 @@ impl Descriptors {
     pub(crate) fn resolve(&self, fd: i32) -> SysResult<FileId> {
         if let Some(pid) = self.current {
             let entry = self.tables.get(&pid).and_then(|table| table.get(&fd));
-            return entry.map_or(fail(libc::EBADF), |(file, _)| Ok(*file));
+            return entry.map_or(fail(libc::EBADF), |entry| Ok(entry.file));
         }
         if (0..FIRST_FD).contains(&fd) {
             return Err(Stop::Native);
@@ -168,13 +184,17 @@ impl Descriptors {
     /// Returns how many of the caller's descriptors in `lowest..limit` are free. A closure's are
     /// counted as if they directly followed the standard streams.
     pub(crate) fn available(&mut self, here: Id, lowest: i32, limit: i32) -> usize {
+        const STANDARD_STREAMS: usize = 3;
         match self.table() {
             Some(_) if lowest >= limit => 0,
             Some(table) => {
                 let outside = table.range(..lowest).count() + table.range(limit..).count();
                 (limit - lowest) as usize - (table.len() - outside)
             }
-            None => (limit as usize).saturating_sub(3 + self.owned_by(here, 0..=u32::MAX).len()),
+            None => {
+                let open = STANDARD_STREAMS + self.owned_by(here, 0..=u32::MAX).len();
+                (limit as usize).saturating_sub(open)
+            }
         }
     }
 
@@ -186,42 +206,44 @@ impl Descriptors {
 
     /// Adds an open file to which nothing refers yet.
     pub(crate) fn create(&mut self, machine: Id, kind: Kind, flags: i32) -> FileId {
-        let (watchers, owner, signal, signalled_fd, references) = Default::default();
-        let flags = flags & !libc::O_CLOEXEC;
-        let file =
-            OpenFile { machine, flags, kind, watchers, owner, signal, signalled_fd, references };
+        let file = OpenFile {
+            machine,
+            flags: flags & !libc::O_CLOEXEC,
+            kind,
+            watchers: Vec::new(),
+            owner: Recipient::default(),
+            signal: 0,
+            signalled_fd: 0,
+            references: 0,
+        };
         self.files.push(Some(file));
         FileId(self.files.len() - 1)
     }
 
-    /// Iterates over a process's descriptors, with their files and close-on-exec flags.
-    pub(crate) fn of_process(&self, pid: Pid) -> impl Iterator<Item = (i32, FileId, bool)> {
-        let table = self.tables.get(&pid).into_iter().flatten();
-        table.map(|(fd, (file, cloexec))| (*fd, *file, *cloexec))
+    /// Iterates over a process's descriptors, in the order of their numbers.
+    pub(crate) fn of_process(&self, pid: Pid) -> impl Iterator<Item = (i32, Entry)> {
+        self.tables.get(&pid).into_iter().flatten().map(|(fd, entry)| (*fd, *entry))
     }
 
     /// Gives a file another descriptor: the lowest free one that is at least `lowest`.
     pub(crate) fn duplicate(&mut self, file: FileId, owner: Id, lowest: i32, cloexec: bool) -> i32 {
         self.retain(file);
         if let Some(table) = self.table() {
-            let taken = table
-                .range(lowest..)
-                .zip(lowest..)
-                .take_while(|((fd, _), expected)| *fd == expected);
-            // PostgreSQL opens a thousand descriptors at each start, to find its limit.
-            let len = table.len() as i32;
-            let is_dense = table.last_key_value().is_some_and(|(last, _)| last + 1 == len);
-            let fd = if is_dense { lowest.max(len) } else { lowest + taken.count() as i32 };
-            table.insert(fd, (file, cloexec));
+            let fd = lowest_free(table, lowest);
+            table.insert(fd, Entry { file, cloexec });
             return fd;
         }
+
         let lowest = index(lowest);
-        let index = self.free.range(lowest..).next().copied().unwrap_or_else(|| {
-            let index = lowest.max(self.slots.len());
-            self.free.extend(self.slots.len()..index);
-            self.slots.resize(index + 1, Slot::Free);
-            index
-        });
+        let index = match self.free.range(lowest..).next() {
+            Some(&index) => index,
+            None => {
+                let index = lowest.max(self.slots.len());
+                self.free.extend(self.slots.len()..index);
+                self.slots.resize(index + 1, Slot::Free);
+                index
+            }
+        };
         self.free.remove(&index);
         self.slots[index] = Slot::Open { file, owner, cloexec };
         FIRST_FD + index as i32
@@ -237,7 +259,7 @@ impl Descriptors {
 
     /// Returns the `signalfd` files that a process has open.
     pub(crate) fn signal_files(&self, pid: Pid) -> Vec<FileId> {
-        let files = self.tables.get(&pid).into_iter().flatten().map(|(_, (file, _))| *file);
+        let files = self.of_process(pid).map(|(_, entry)| entry.file);
         let kind = |id: &FileId| self.files[id.0].as_ref().map(|file| &file.kind);
         files.filter(|id| matches!(kind(id), Some(Kind::SignalFd(_)))).collect()
     }
@@ -245,7 +267,9 @@ impl Descriptors {
     /// Gives a new process a copy of its parent's table.
     pub(crate) fn fork(&mut self, parent: Pid, child: Pid) {
         let table = self.tables.get(&parent).cloned().unwrap_or_default();
-        table.values().for_each(|(file, _)| self.retain(*file));
+        for entry in table.values() {
+            self.retain(entry.file);
+        }
         self.tables.insert(child, table);
     }
 
@@ -260,7 +284,7 @@ impl Descriptors {
     pub(crate) fn cloexec(&mut self, fd: i32) -> Result<&mut bool, Errno> {
         if self.current.is_some() {
             let entry = self.table().and_then(|table| table.get_mut(&fd));
-            return entry.map(|(_, cloexec)| cloexec).ok_or(Errno(libc::EBADF));
+            return entry.map(|entry| &mut entry.cloexec).ok_or(Errno(libc::EBADF));
         }
         match self.slots.get_mut(index(fd)) {
             Some(Slot::Open { cloexec, .. }) => Ok(cloexec),
@@ -284,9 +308,22 @@ impl Descriptors {
         let slots = (FIRST_FD..).zip(&self.slots);
         slots
             .filter(|(fd, slot)| owned(slot) && range.contains(&(*fd as u32)))
-            .map(|s| s.0)
+            .map(|(fd, _)| fd)
             .collect()
     }
+}
+
+/// Returns the first descriptor from `lowest` on that a table does not have.
+fn lowest_free(table: &Table, lowest: i32) -> i32 {
+    // A table without gaps needs no search. PostgreSQL opens a thousand descriptors at each start,
+    // to find its limit.
+    let len = table.len() as i32;
+    if table.last_key_value().is_some_and(|(last, _)| last + 1 == len) {
+        return lowest.max(len);
+    }
+
+    let taken = table.range(lowest..).zip(lowest..);
+    lowest + taken.take_while(|((fd, _), expected)| *fd == expected).count() as i32
 }
 
 /// Returns the index of a descriptor's slot, or 0 if the descriptor is below `FIRST_FD`.
@@ -317,22 +354,34 @@ impl Kernel {
         if let Some(file) = file.into() {
             self.wake_all(Channel::File(file));
             self.notify_watchers(file, events);
-            if let Ok(&mut OpenFile { machine, flags, owner, signal, signalled_fd, .. }) =
-                self.descriptors.file(file)
-                && owner.id != 0
-                && flags & libc::O_ASYNC != 0
-                && events & IN != 0
-            {
-                const POLL_IN: i32 = 1;
-                let (source, value) = (READABLE.into(), signalled_fd as u64);
-                let info = match signal {
-                    0 => Info::from_kernel(libc::SIGIO),
-                    _ => Info { signal, code: POLL_IN, source, value, ..Info::default() },
-                };
-                // The signal may end the process, so it waits until the current change is complete.
-                self.set_timer(self.now, Event::InputSignal(machine, owner, info.into()));
+            if events & IN != 0 {
+                self.queue_input_signal(file);
             }
         }
+    }
+
+    /// Schedules the signal for a file that has input, if it has `O_ASYNC` and an owner.
+    fn queue_input_signal(&mut self, file: FileId) {
+        const POLL_IN: i32 = 1;
+        let Ok(file) = self.descriptors.file(file) else { return };
+        let OpenFile { machine, flags, owner, signal, signalled_fd, .. } = *file;
+        if owner.id == 0 || flags & libc::O_ASYNC == 0 {
+            return;
+        }
+
+        let info = match signal {
+            0 => Info::from_kernel(libc::SIGIO),
+            // For this code, `source` is `si_band` and `value` is `si_fd`.
+            _ => Info {
+                signal,
+                code: POLL_IN,
+                source: READABLE.into(),
+                value: signalled_fd as u64,
+                ..Info::default()
+            },
+        };
+        // The signal may end the process, so it waits until the current change is complete.
+        self.set_timer(self.now, Event::InputSignal(machine, owner, info.into()));
     }
 
     /// Sends a signal to the owner of a file.
@@ -345,7 +394,9 @@ impl Kernel {
         let id = self.machines[machine.0].pids.global(id);
         match (kind, self.find_thread(machine, id)) {
             (Recipient::GROUP, _) => {
-                self.group(machine, id).into_iter().for_each(|pid| self.signal_process(pid, info));
+                for pid in self.group(machine, id) {
+                    self.signal_process(pid, info);
+                }
             }
             (Recipient::THREAD, Some(thread)) => self.signal_thread(thread, info),
             (_, thread) => {
@@ -367,19 +418,21 @@ impl Kernel {
     /// Closes all descriptors of a program's process.
     pub(crate) fn close_table(&mut self, pid: Pid) {
         let table = self.descriptors.tables.remove(&pid).unwrap_or_default();
-        table.into_values().for_each(|(file, _)| self.drop_descriptor(file, pid));
+        for entry in table.into_values() {
+            self.drop_descriptor(entry.file, pid);
+        }
     }
 
     pub(crate) fn close_on_exec(&mut self, pid: Pid) {
-        let table = self.descriptors.tables.get(&pid).into_iter().flatten();
-        let fds: Vec<i32> = table.filter(|(_, (_, cloexec))| *cloexec).map(|(fd, _)| *fd).collect();
+        let table = self.descriptors.of_process(pid);
+        let fds: Vec<i32> = table.filter(|(_, entry)| entry.cloexec).map(|(fd, _)| fd).collect();
         self.close_entries(pid, fds);
     }
 
     fn close_entries(&mut self, pid: Pid, fds: impl IntoIterator<Item = i32>) {
         for fd in fds {
-            if let Some((file, _)) = self.descriptors.tables.entry(pid).or_default().remove(&fd) {
-                self.drop_descriptor(file, pid);
+            if let Some(entry) = self.descriptors.tables.entry(pid).or_default().remove(&fd) {
+                self.drop_descriptor(entry.file, pid);
             }
         }
     }
@@ -389,6 +442,8 @@ impl Kernel {
         for fd in self.descriptors.owned_by(machine, 0..=u32::MAX) {
             self.close_slot(index(fd), Slot::Stale);
         }
+
+        // The killed threads will never return from the calls that hold these files open.
         for (thread, file) in std::mem::take(&mut self.descriptors.held) {
             if self.scheduler.threads[thread].machine == machine {
                 self.release(file);
@@ -414,9 +469,11 @@ impl Kernel {
     pub(crate) fn release(&mut self, id: FileId) {
         let Ok(file) = self.descriptors.file(id) else { return };
         file.references -= 1;
-        let Some(file) = self.descriptors.files[id.0].take_if(|file| file.references == 0) else {
+        if file.references > 0 {
             return;
-        };
+        }
+
+        let Some(file) = self.descriptors.files[id.0].take() else { return };
         self.unwatch(id, &file.watchers);
         self.unlock_description(id);
         match file.kind {

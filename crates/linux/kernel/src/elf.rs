@@ -39,8 +39,15 @@ pub(crate) struct Elf {
 pub(crate) struct Loaded {
     pub(crate) base: usize,
     pub(crate) entry: usize,
-    /// The address of the program headers, their size and their number.
+    /// The values of `AT_PHDR`, `AT_PHENT` and `AT_PHNUM`: the address of the program headers, the
+    /// size of each, and their number.
     pub(crate) headers: [usize; 3],
+}
+
+/// How an executable is loaded, and where it then is.
+struct Plan {
+    steps: Vec<LoadStep>,
+    loaded: Loaded,
 }
 
 /// One step in loading an executable. Later steps replace the memory of earlier ones.
@@ -64,7 +71,7 @@ pub enum LoadStep {
 pub fn plan_executable(bytes: &[u8]) -> Option<Vec<LoadStep>> {
     let mut file = File::default();
     file.apply(&Write::Data { offset: 0, bytes: bytes.to_vec() });
-    Some(Elf::parse(&mut file).ok()?.plan(EXECUTABLE).0)
+    Some(Elf::parse(&mut file).ok()?.plan(EXECUTABLE).steps)
 }
 
 fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
@@ -72,7 +79,25 @@ fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
     if bytes.len() == len { Ok(bytes) } else { fail(libc::ENOEXEC) }
 }
 
+/// Reads the path of the dynamic linker, if a segment names one.
+fn read_interpreter(file: &File, segments: &[Segment]) -> SysResult<Option<Vec<u8>>> {
+    let Some(segment) = segments.iter().find(|segment| segment.kind == PT_INTERP) else {
+        return Ok(None);
+    };
+    let path = read_exact(file, segment.offset, segment.file_len.min(PAGE))?;
+    Ok(Some(path.into_iter().take_while(|byte| *byte != 0).collect()))
+}
+
+impl Segment {
+    /// Returns the `PROT_*` bits for its flags.
+    fn protection(&self) -> i32 {
+        let rights = [(PF_R, PROT_READ), (PF_W, PROT_WRITE), (PF_X, PROT_EXEC)];
+        rights.iter().filter(|(flag, _)| self.flags & flag != 0).map(|(_, bit)| bit).sum()
+    }
+}
+
 impl Elf {
+    /// Reads and checks an executable's headers. Fails with `ENOEXEC` if they are malformed.
     pub(crate) fn parse(file: &mut File) -> SysResult<Self> {
         /// The address limit for segments. The loader and all addresses we assign are above it.
         const MAX_ADDRESS: usize = 1 << 38;
@@ -83,15 +108,12 @@ impl Elf {
         if (header.class, header.machine) != (libc::ELFCLASS64, ELF_MACHINE) {
             return Err(Stop::Unsupported(format!("an executable that is not for {PROCESSOR}")));
         }
+
         let len = usize::from(header.segments) * Segment::SIZE;
         let table = read_exact(file, header.segments_at, len)?;
         let mut segments: Vec<_> = table.chunks(Segment::SIZE).map(Segment::decode).collect();
-        let interpreter = segments.iter().find(|segment| segment.kind == PT_INTERP);
-        let interpreter =
-            interpreter.map(|segment| read_exact(file, segment.offset, segment.file_len.min(PAGE)));
-        let interpreter = interpreter.transpose()?;
-        let interpreter =
-            interpreter.map(|path| path.into_iter().take_while(|b| *b != 0).collect());
+        let interpreter = read_interpreter(file, &segments)?;
+
         segments.retain(|segment| segment.kind == PT_LOAD);
         let is_valid = |segment: &Segment| {
             segment.file_len <= segment.len
@@ -102,17 +124,20 @@ impl Elf {
         if segments.is_empty() || !segments.iter().all(is_valid) {
             return fail(libc::ENOEXEC);
         }
-        Ok(Self { file: file.backing(false)?, header, segments, interpreter })
+
+        let may_write = false;
+        Ok(Self { file: file.backing(may_write)?, header, segments, interpreter })
     }
 
     /// Maps the segments. `base` is used only if they are position-independent.
     pub(crate) fn load(&self, memory: &Remote, base: usize) -> SysResult<Loaded> {
-        let (steps, loaded) = self.plan(base);
+        let Plan { steps, loaded } = self.plan(base);
         for step in steps {
             match step {
                 LoadStep::Map { range, protection, offset: Some(offset) } => {
                     let file = Some((self.file.as_fd(), offset as u64));
-                    let (address, len) = (Addr(range.start), range.len());
+                    let address = Addr(range.start);
+                    let len = range.len();
                     let flags = libc::MAP_PRIVATE | libc::MAP_FIXED;
                     memory.map(Mapping { address, len, protection, flags, file })?;
                 }
@@ -125,22 +150,26 @@ impl Elf {
         Ok(loaded)
     }
 
-    fn plan(&self, base: usize) -> (Vec<LoadStep>, Loaded) {
+    fn plan(&self, base: usize) -> Plan {
         let base = if self.header.kind == libc::ET_DYN { base } else { 0 };
         let mut steps = Vec::new();
         for segment in &self.segments {
-            let rights = [(PF_R, PROT_READ), (PF_W, PROT_WRITE), (PF_X, PROT_EXEC)];
-            let protection =
-                rights.iter().filter(|right| segment.flags & right.0 != 0).map(|right| right.1);
-            let protection = protection.sum();
-            let (start, skew) = (base + segment.address, segment.address % PAGE);
-            let (file_end, end) = (start + segment.file_len, start + segment.len);
+            let protection = segment.protection();
+            let start = base + segment.address;
+            let file_end = start + segment.file_len;
+            let end = start + segment.len;
+
+            // A map starts at a page boundary, which is `skew` bytes before the segment.
+            let skew = segment.address % PAGE;
             let mut mapped = start - skew;
             if segment.file_len > 0 {
                 let offset = Some(segment.offset - skew);
                 steps.push(LoadStep::Map { range: mapped..file_end, protection, offset });
                 mapped = file_end.next_multiple_of(PAGE);
             }
+
+            // The rest of the segment, such as `.bss`, is zeros: first in the file's last page, and
+            // then in pages of its own.
             if end > file_end && mapped > file_end && protection & PROT_WRITE != 0 {
                 steps.push(LoadStep::Clear(file_end..mapped));
             }
@@ -148,10 +177,13 @@ impl Elf {
                 steps.push(LoadStep::Map { range: mapped..end, protection, offset: None });
             }
         }
+
+        // The program headers are mapped at the same distance from the first segment as in the
+        // file.
         let Header { entry, segments_at, segments, .. } = self.header;
         let first = self.segments[0];
         let headers = (base + first.address + segments_at).wrapping_sub(first.offset);
         let headers = [headers, Segment::SIZE, segments.into()];
-        (steps, Loaded { base, entry: base.wrapping_add(entry), headers })
+        Plan { steps, loaded: Loaded { base, entry: base.wrapping_add(entry), headers } }
     }
 }

@@ -7,7 +7,7 @@
 use crate::descriptor::Kind;
 use crate::errno::{Errno, fail};
 use crate::id::FileId;
-use crate::readiness::{self, ERR, Events, HUP, IN, OUT, READABLE, when};
+use crate::readiness::{self, ERR, Events, HUP, IN, OUT, READABLE};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
 use std::collections::{BTreeMap, VecDeque};
@@ -120,6 +120,7 @@ impl Kernel {
         Ok(())
     }
 
+    /// Checks the arguments of `epoll_ctl`, in the order in which Linux does.
     fn check_registration(
         &mut self,
         epoll: FileId,
@@ -129,6 +130,7 @@ impl Kernel {
     ) -> Result<(), Errno> {
         let kind = target.file.map(|file| self.descriptors.file(file)).transpose()?;
         let nested = match kind.map(|file| &file.kind) {
+            // A regular file cannot be polled. A program's standard output stands for a pipe.
             Some(Kind::Inode(handle)) if !self.fs[handle.inode].is_output() => {
                 return fail(libc::EPERM);
             }
@@ -147,7 +149,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Returns whether `epoll` watches `file`, directly or through other instances.
+    /// Returns whether `file` is registered with `epoll`, directly or through other instances.
     fn is_watched_by(&mut self, file: FileId, epoll: FileId) -> bool {
         let watchers = self.descriptors.file(file).map(|file| file.watchers.clone());
         let mut watchers = watchers.into_iter().flatten();
@@ -172,6 +174,7 @@ impl Kernel {
         limit: usize,
     ) -> Result<Vec<EpollEvent>, Errno> {
         let mut events = Vec::new();
+        // The length is taken first, because a level-triggered registration is queued again.
         for _ in 0..self.epoll(epoll)?.ready.len() {
             if events.len() == limit {
                 break;
@@ -184,6 +187,7 @@ impl Kernel {
             let Some(event) = event else { continue };
             events.push(event);
             if registration.interest.events & ONESHOT != 0 {
+                // It reports nothing more until `EPOLL_CTL_MOD` arms it again.
                 registration.interest.events &= MODES;
             } else if registration.interest.events & EDGE == 0 {
                 instance.enqueue(target);
@@ -195,7 +199,9 @@ impl Kernel {
     /// Returns an instance's own readiness. As on Linux, this drops stale entries from the front of
     /// its ready list.
     pub(crate) fn epoll_readiness(&mut self, epoll: FileId) -> Events {
-        while let Ok(Some(target)) = self.epoll(epoll).map(|epoll| epoll.ready.front().copied()) {
+        while let Ok(instance) = self.epoll(epoll)
+            && let Some(&target) = instance.ready.front()
+        {
             if self.poll_registration(epoll, target).is_some() {
                 return READABLE;
             }
@@ -210,18 +216,23 @@ impl Kernel {
     /// Queues the registrations of a file that are interested in one of `events`.
     pub(crate) fn notify_watchers(&mut self, file: FileId, events: Events) {
         let count = self.descriptors.file(file).map_or(0, |file| file.watchers.len());
-        // Set to `EXCLUSIVE` once an exclusive registration has woken a thread.
-        let mut skipped = 0;
+        // Once an `EPOLLEXCLUSIVE` registration has woken a thread, the other such ones are
+        // skipped.
+        let mut has_woken_exclusive = false;
         for index in 0..count {
             let Ok(watched) = self.descriptors.file(file) else { return };
             let Watcher { epoll, fd } = watched.watchers[index];
             let target = Target { file: Some(file), fd };
             let Ok(instance) = self.epoll(epoll) else { continue };
-            let interest = instance.registrations.get(&target).map_or(0, |r| r.interest.events);
-            if interest & !MODES & events != 0 && interest & skipped == 0 {
+            let Some(registration) = instance.registrations.get(&target) else { continue };
+
+            let interest = registration.interest.events;
+            let is_exclusive = interest & EXCLUSIVE != 0;
+            if interest & !MODES & events != 0 && !(is_exclusive && has_woken_exclusive) {
                 instance.enqueue(target);
                 let woken = self.wake(Channel::File(epoll), usize::MAX);
-                skipped |= when(woken > 0, interest & EXCLUSIVE);
+                has_woken_exclusive |= is_exclusive && woken > 0;
+                // The instance may itself be registered with others.
                 self.notify_watchers(epoll, IN);
             }
         }

@@ -1,4 +1,7 @@
 //! Regular files. Their contents are in a host file, in simulated pages, or in mapped memory.
+//!
+//! A file of the host is read in place, and is *copied up* into pages before its first change, as
+//! in an overlay file system. A file that is mapped also has a *mirror* in real memory.
 
 use crate::disk::{PAGE, Pages, Write};
 use crate::errno::{Errno, Stop, SysResult};
@@ -29,6 +32,7 @@ pub(crate) struct File {
 /// A copy of a mapped file in real memory. Stores through the maps go to this copy, and are
 /// transferred to the file's pages later.
 struct Mirror {
+    /// What to call instead of changing the memory. See [`File::pin_mirror`].
     on_change: Option<fn() -> !>,
     memory: MemoryFile,
     /// Whether a shared map has been writable.
@@ -61,10 +65,13 @@ impl File {
 
     /// Returns whether a range of bytes is within the file, and has its blocks.
     pub(crate) fn has_blocks(&self, bytes: Range<u64>) -> bool {
+        if bytes.end > self.len() {
+            return false;
+        }
+        // What `fallocate` has reserved has blocks, even where it reads as a hole.
         let first_unreserved = bytes.start.max(self.reserved);
-        bytes.end <= self.len()
-            && (bytes.end <= first_unreserved
-                || self.seek(first_unreserved, true) >= Some(bytes.end))
+        let finds_hole = true;
+        bytes.end <= first_unreserved || self.seek(first_unreserved, finds_hole) >= Some(bytes.end)
     }
 
     /// Returns at most `limit` bytes from `offset`.
@@ -83,7 +90,8 @@ impl File {
 
     /// Finds the next data or hole, as `lseek` does. `offset` must be within the file.
     pub(crate) fn seek(&self, offset: u64, hole: bool) -> Option<u64> {
-        let dense = self.host.is_some() || self.mirror.as_ref().is_some_and(|m| m.writable);
+        // The holes of these files are not known, so they count as having none.
+        let dense = self.host.is_some() || self.expects_stores();
         match (hole, dense) {
             (true, true) => Some(self.len()),
             (false, true) => Some(offset),
@@ -118,6 +126,7 @@ impl File {
             Write::Hole(_) => (WRITE_SEALS, self.len()),
             Write::Length(len) => (0, *len),
         };
+
         let is_forbidden = self.is_sealed(seals)
             || len > self.len() && self.is_sealed(libc::F_SEAL_GROW)
             || len < self.len() && self.is_sealed(libc::F_SEAL_SHRINK);
@@ -155,7 +164,7 @@ impl File {
     /// Returns a real file that can be mapped in place of this one. `may_write` says whether the
     /// map could ever change the file.
     pub(crate) fn backing(&mut self, may_write: bool) -> SysResult<OwnedFd> {
-        if let (Some(path), false) = (&self.host, may_write) {
+        if !may_write && let Some(path) = &self.host {
             return Ok(std::fs::File::open(path).map_err(errno)?.into());
         }
         self.copy_up(u64::MAX)?;
@@ -202,10 +211,13 @@ impl File {
     pub(crate) fn dirty_pages(&self) -> Vec<Write> {
         const CHUNK: u64 = 64 * PAGE;
         let Some(Mirror { memory, writable: true, .. }) = &self.mirror else { return Vec::new() };
-        let (mut writes, mut position) = (Vec::new(), 0);
+
+        let mut writes = Vec::new();
+        let mut position = 0;
         while let Some(start) = memory.next_data(position).filter(|start| *start < self.len()) {
             let count = CHUNK.min(self.len() - start);
-            let (new, old) = (memory.read(start, count), self.pages.read(start, count));
+            let new = memory.read(start, count);
+            let old = self.pages.read(start, count);
             let pages = new.chunks(PAGE as usize).zip(old.chunks(PAGE as usize));
             for (index, (new, old)) in (0..).zip(pages) {
                 if new != old {
@@ -228,10 +240,13 @@ impl File {
     }
 }
 
+/// Replaces the contents of a mirror.
 fn fill(memory: &MemoryFile, pages: &Pages) {
     memory.set_len(0);
     memory.set_len(pages.len());
-    pages.stored().for_each(|(offset, bytes)| memory.write(offset, bytes));
+    for (offset, bytes) in pages.stored() {
+        memory.write(offset, bytes);
+    }
 }
 
 pub(crate) fn errno(error: io::Error) -> Errno {

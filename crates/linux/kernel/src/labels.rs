@@ -1,4 +1,7 @@
-//! The labels of effects. That of a send is costly, so it is written only when somebody reads it.
+//! Writes the labels of sends, such as `send "GET users" to db`.
+//!
+//! A *label* identifies an [`Effect`](crate::Effect) in a saved case. Parsing a message for one is
+//! costly, so a send keeps its first bytes instead, and gets its text only when that is needed.
 
 use crate::log::leading_words;
 use crate::state::Kernel;
@@ -11,12 +14,14 @@ pub(crate) const LABELED_LEN: usize = 64;
 impl Kernel {
     /// Returns the label of a send that begins with these bytes.
     pub(crate) fn label_send(&mut self, start: &[u8], to: Destination) -> Label {
-        match self.excerpts.keep(start, false) {
+        let is_datagram = false;
+        match self.excerpts.keep(start, is_datagram) {
             Some(excerpt) => Label::Send(excerpt, to),
             None => Label::Text(self.describe_send(start, to)),
         }
     }
 
+    /// Returns the text of a label.
     pub(crate) fn write_label(&self, label: Label) -> String {
         match label {
             Label::Text(text) => text,
@@ -26,7 +31,9 @@ impl Kernel {
 
     /// Returns a text without the secrets in it.
     pub(crate) fn masked(&self, mut text: String) -> String {
-        self.config.label_mask.into_iter().for_each(|mask| mask(&mut text));
+        if let Some(mask) = self.config.label_mask {
+            mask(&mut text);
+        }
         text
     }
 

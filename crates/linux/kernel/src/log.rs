@@ -47,8 +47,8 @@ pub(crate) fn json(bytes: &[u8]) -> Option<Vec<u8>> {
 /// Identifies transferred bytes, so that a receive can be matched with its send.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Message {
-    /// Identifies one direction of a connection, or a datagram's contents. The stream from the end
-    /// that has connected is odd, and the one before it has the replies.
+    /// Identifies one direction of a connection, or a datagram's contents. Connection `n` has the
+    /// stream `2 * n + 1` from the end that has connected, and `2 * n` for the replies.
     pub stream: u64,
     /// The bytes' positions in the stream.
     pub bytes: Range<u64>,

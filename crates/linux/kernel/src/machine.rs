@@ -1,4 +1,7 @@
 //! Simulated machines: their addresses, clocks, schedules and incarnations.
+//!
+//! An *incarnation* is one life of a machine's process, from its start to its crash or exit. A
+//! *schedule* says where the machine's threads are preempted.
 
 use crate::breakpoints::{Breakpoints, Place, Watched};
 use crate::id::{Id, PidNamespace};
@@ -168,6 +171,7 @@ impl Machine {
 
     /// Returns its process id. No real process has this id, so none can be affected by accident.
     pub(crate) fn pid(&self) -> i32 {
+        // Each machine has 65,536 ids for its processes and threads, above all that Linux uses.
         const PID_MAX_LIMIT: i32 = 1 << 22;
         PID_MAX_LIMIT + ((self.id.0 as i32 + 1) << 16)
     }
@@ -184,9 +188,14 @@ impl Machine {
 
     /// Returns the simulation's time at which its wall or monotonic clock will show `reading`.
     pub(crate) fn when(&self, now: u64, wall: bool, reading: u64) -> u64 {
-        if !wall {
-            return self.after(now, reading.saturating_sub(self.monotonic(now)));
+        if wall {
+            return self.when_wall(now, reading);
         }
+        self.after(now, reading.saturating_sub(self.monotonic(now)))
+    }
+
+    /// Returns the simulation's time at which its wall clock will show `reading`.
+    pub(crate) fn when_wall(&self, now: u64, reading: u64) -> u64 {
         let left = reading.saturating_sub(self.clock.wall(now));
         let at_wall_rate = Clock { rate_ppm: self.clock.wall_ppm, ..Clock::default() };
         at_wall_rate.global(at_wall_rate.local(now).saturating_add(left)).max(now)
@@ -220,6 +229,8 @@ impl Machine {
         load.is_some() || !preemptions.is_empty() || self.preempts_at_random()
     }
 
+    /// Returns whether its schedule draws preemptions at system calls now.
+    ///
     /// Preempting a process's only thread would show nothing that a pause does not, unless the
     /// machine is slow.
     pub(crate) fn preempts_at_random(&self) -> bool {
@@ -229,7 +240,8 @@ impl Machine {
     pub(crate) fn end_incarnation(&mut self) {
         self.incarnation += 1;
         self.threads = 0;
-        (self.paused, self.is_up) = (false, false);
+        self.paused = false;
+        self.is_up = false;
         self.resources = Resources::default();
         self.draws.clear();
     }

@@ -120,6 +120,7 @@ impl Attributes {
         self.affinity.trailing_zeros()
     }
 
+    /// Returns what a new thread starts with. `SCHED_RESET_ON_FORK` drops any raised priority.
     pub(crate) fn inherited(mut self) -> Self {
         self.inherited_slack = self.timer_slack;
         if self.policy & libc::SCHED_RESET_ON_FORK == 0 {

@@ -2,13 +2,17 @@
 //!
 //! By default a thread runs until it blocks or its time slice ends, and ready threads run in the
 //! order in which they became ready. A machine's [`Schedule`](crate::Schedule) can also preempt its
-//! threads: at system calls, at the sites of breakpoints, and after any instruction of a stretch.
+//! threads: at system calls (`preemption`), at atomics and locks (`sites`), and after any
+//! instruction between two calls (`stretches`).
+//!
+//! A *closure* is code that runs on threads of the test's own process, and a *program* has a real
+//! process of its own. All times are in nanoseconds since the simulation started.
 
 mod preemption;
 mod sites;
 mod stretches;
 
-pub(crate) use preemption::{Preempted, Target};
+pub(crate) use preemption::{AFTER, BEFORE, Preempted, Target};
 
 use crate::breakpoints::Trail;
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};
@@ -98,6 +102,7 @@ pub(crate) enum Status {
     Killed,
 }
 
+/// A simulated thread, of a closure or a program.
 pub(crate) struct Thread {
     pub(crate) machine: Id,
     /// Its number within its process.
@@ -112,27 +117,30 @@ pub(crate) struct Thread {
     pub(crate) name: Option<[u8; 16]>,
     /// The stack that a closure's thread has named for its signal handlers.
     pub(crate) signal_stack: SignalStack,
-    /// The number of threads and processes that it has started, and its `calls` at the last.
+    /// The number of threads and processes that it has started.
     children: u32,
+    /// The value of `calls` when it started the last of those.
     calls_at_child: u32,
     /// Its CPU time, in nanoseconds.
     pub(crate) cpu: u64,
     /// Whether its last wait ended at the deadline.
     pub(crate) timed_out: bool,
+    /// The timer for the deadline of its current wait.
     pub(crate) timer: Option<TimerId>,
     /// The value of the futex word at which it waits.
     pub(crate) futex_value: u32,
-    /// The time of its last wall-clock read, and the number of consecutive reads at that time.
-    pub(crate) wall_reads: (u64, u32),
+    pub(crate) wall_reads: WallReads,
     /// Whether it is running harness code, whose calls are neither counted nor preempted.
     pub(crate) shielded: bool,
     /// Whether it has been preempted since it last blocked. Such a thread may hold a lock that all
     /// machines share, such as one in `parking_lot`'s global table. So a pause or a crash takes
     /// effect only after the thread has run on and blocked.
     interrupted: bool,
+    /// The number of its system calls that have taken time.
     pub(crate) calls: u32,
     /// The number of the system call that was last counted in `calls`.
     pub(crate) last_call: Option<i64>,
+    /// The file or the socket on which that call has acted.
     pub(crate) last_target: Target,
     /// The number of calls since it last blocked or yielded.
     slice: u32,
@@ -142,11 +150,23 @@ pub(crate) struct Thread {
     pub(crate) cpu_at_work: u64,
     /// The number of short sleeps since its last other call. Only old cases count them.
     pub(crate) short_sleeps: usize,
-    /// What it runs until its next system call, and the number of the call that has begun that.
+    /// The instructions at which it stops before its next system call.
     pub(crate) stretch: Stretch,
+    /// The value of `calls` for which `stretch` was planned.
     pub(crate) stretch_call: Option<u32>,
+    /// The atomic instructions that it has reached in single steps.
     pub(crate) visits: Visits,
+    /// The breakpoints that it has reached.
     pub(crate) trail: Trail,
+}
+
+/// A thread's consecutive reads of the wall clock, between which no time has passed.
+#[derive(Default)]
+pub(crate) struct WallReads {
+    /// The time of the last read.
+    pub(crate) at: u64,
+    /// The number of reads that have repeated that time.
+    pub(crate) repeats: u32,
 }
 
 impl Thread {
@@ -166,7 +186,7 @@ impl Thread {
             timed_out: false,
             timer: None,
             futex_value: 0,
-            wall_reads: (0, 0),
+            wall_reads: WallReads::default(),
             shielded: false,
             interrupted: false,
             calls: 0,
@@ -202,7 +222,7 @@ pub(crate) struct Scheduler {
     last_readied: Option<ThreadId>,
     /// The preemptions so far.
     pub(crate) preempted: Vec<Preempted>,
-    /// The lengths of those that are due to a [`Load`](crate::Load).
+    /// The lengths of the preemptions that are due to a [`Load`](crate::Load).
     long_preemptions: Vec<Duration>,
     pub(crate) deadlock: DeadlockWatch,
 }
@@ -229,11 +249,14 @@ impl Kernel {
     pub(crate) fn kill_threads(&mut self, machine: Id) {
         let Scheduler { threads, ready, waiters, abandoned, .. } = &mut self.scheduler;
         ready.retain(|thread| threads[*thread].machine != machine);
-        for (channel, _) in waiters.extract_if(.., |(_, t)| threads[*t].machine == machine) {
+        let killed = waiters.extract_if(.., |(_, waiter)| threads[*waiter].machine == machine);
+        for (channel, _) in killed {
+            // A static may outlive the process, and the next process may try to wake its waiter.
             if let Channel::Futex(address) = channel {
                 abandoned.push((address, machine));
             }
         }
+
         for id in 0..threads.len() {
             let thread = &mut self.scheduler.threads[id];
             if thread.machine == machine && thread.status != Status::Ended {
@@ -256,8 +279,12 @@ impl Kernel {
     pub(crate) fn block(&mut self, id: ThreadId, channels: &[Channel], deadline: Option<u64>) {
         let timer = deadline.map(|at| self.set_timer(at, Event::Timeout(id)));
         let thread = &mut self.scheduler.threads[id];
-        (thread.status, thread.timer, thread.timed_out) = (Status::Blocked, timer, false);
-        (thread.slice, thread.idle_calls, thread.interrupted) = (0, 0, false);
+        thread.status = Status::Blocked;
+        thread.timer = timer;
+        thread.timed_out = false;
+        thread.slice = 0;
+        thread.idle_calls = 0;
+        thread.interrupted = false;
         self.scheduler.waiters.extend(channels.iter().map(|channel| (*channel, id)));
     }
 
@@ -327,11 +354,13 @@ impl Kernel {
                 self.scheduler.last_readied = None;
                 return self.scheduler.ready.remove(position);
             }
+
             if self.scheduler.deadlock == DeadlockWatch::Watching && self.next_timer().is_none() {
                 self.scheduler.deadlock = DeadlockWatch::Seen;
                 self.interrupt_harness();
                 continue;
             }
+
             let idle = self.next_timer()?.saturating_sub(self.now);
             self.now += idle;
             // Only idle time is progress, because spinning on a clock advances that clock too.
@@ -352,7 +381,8 @@ impl Kernel {
 
     /// Returns the time of the next timer, if nothing can happen until then.
     pub(crate) fn idle_until(&self) -> Option<u64> {
-        self.next_timer().filter(|at| *at > self.now && self.first_runnable().is_none())
+        let at = self.next_timer()?;
+        (at > self.now && self.first_runnable().is_none()).then_some(at)
     }
 
     /// Changes the deadline of the current call of [`next_stop`](crate::next_stop).
@@ -373,12 +403,14 @@ impl Kernel {
         // Slower calls must not make the other threads wait longer for their turn.
         thread.slice += (call_time / NANOS_PER_CALL).clamp(1, TIME_SLICE.into()) as u32;
         thread.idle_calls = if idle { thread.idle_calls.saturating_add(1) } else { 0 };
+
         let time = if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { call_time };
         self.now += time;
         self.use_cpu(id, time);
         if !idle {
             let thread = &mut self.scheduler.threads[id];
-            (thread.cpu_at_work, self.scheduler.last_work) = (thread.cpu, self.now);
+            thread.cpu_at_work = thread.cpu;
+            self.scheduler.last_work = self.now;
         }
     }
 
@@ -403,6 +435,7 @@ impl Kernel {
     /// Blocks a thread for a time, at a place where it may hold any lock.
     pub(crate) fn set_aside(&mut self, id: ThreadId, delay: u64) {
         self.block(id, &[], Some(self.now.saturating_add(delay)));
+        // Only closures share locks with other machines, so a program's thread can stop anywhere.
         self.scheduler.threads[id].interrupted = self.programs.find(id).is_none();
     }
 
@@ -456,8 +489,8 @@ impl Kernel {
             .filter(|id| !self.programs.workers.busy.contains_key(id))
     }
 
-    /// Returns a machine's live thread with this id. A closure's thread also has the C library's
-    /// id, which that passes for functions such as `pthread_setaffinity_np`.
+    /// Returns a machine's live thread with this id. A closure's thread also has the id of its
+    /// real thread, which the C library passes in functions such as `pthread_setaffinity_np`.
     pub(crate) fn find_thread(&self, here: Id, tid: Pid) -> Option<ThreadId> {
         self.threads_on(here).find(|id| match self.programs.find(*id) {
             Some(task) => task.tid == tid,
@@ -482,7 +515,8 @@ impl Kernel {
 
     /// Adds to the CPU time of a thread and its process.
     pub(crate) fn use_cpu(&mut self, id: ThreadId, nanos: u64) {
-        let (pid, thread) = (self.pid_of(id), &mut self.scheduler.threads[id]);
+        let pid = self.pid_of(id);
+        let thread = &mut self.scheduler.threads[id];
         thread.cpu += nanos;
         let here = thread.machine;
         self.resources(here, pid).cpu += nanos;

@@ -1,4 +1,8 @@
-//! A program's address space. We choose every address, so they are the same in every run.
+//! A program's address space.
+//!
+//! The host's kernel would place maps differently from run to run, and programs depend on
+//! addresses, as in a hash map of pointers. So [`Space`] chooses every address, and [`Remote`] has
+//! the program's real process map memory there.
 
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, AddressSpace, Mapping, Memory};
@@ -36,6 +40,7 @@ const FILE_ALIGNMENT: usize = 2 << 20;
 /// The number of bytes that a small read fetches.
 const READ_AHEAD: usize = 256;
 
+/// The layout of one address space, which the threads of a process share.
 pub(crate) struct Space {
     pub(crate) id: u64,
     layout: Mutex<Layout>,
@@ -43,22 +48,37 @@ pub(crate) struct Space {
 
 #[derive(Clone)]
 struct Layout {
+    /// The next addresses to hand out in [`MAPS`], [`RESERVATIONS`] and [`LOW`].
     next_map: usize,
     next_reservation: usize,
     next_low: usize,
+    /// The end of the heap.
     brk: usize,
     /// The lowest address of the first thread's stack.
     stack: usize,
     /// Whether `RLIMIT_AS` or `RLIMIT_DATA` has been lowered.
     is_limited: bool,
-    /// The anonymous shared maps, each with the id of the space that made it.
-    shared: Vec<(Range<usize>, u64)>,
+    shared: Vec<SharedMap>,
     /// The files behind those maps, through which a snapshot can copy them.
     shared_files: Vec<Arc<MemoryFile>>,
     /// The file for further small maps. A fork starts its own.
     pool: Option<Arc<MemoryFile>>,
     /// The total length of the maps in that file.
     pooled: u64,
+}
+
+/// An anonymous shared map, which a fork inherits.
+#[derive(Clone)]
+struct SharedMap {
+    range: Range<usize>,
+    /// The id of the space that has made it.
+    owner: u64,
+}
+
+/// The place in a memory file that holds an anonymous shared map.
+struct Backing {
+    file: Arc<MemoryFile>,
+    offset: u64,
 }
 
 impl Space {
@@ -89,8 +109,8 @@ impl Space {
     /// Returns an id for the memory at an address, which is the same in all forks that share it.
     pub(crate) fn owner(&self, Addr(address): Addr) -> u64 {
         let layout = self.layout();
-        let shared = layout.shared.iter().rfind(|(range, _)| range.contains(&address));
-        shared.map_or(self.id, |(_, owner)| *owner)
+        let shared = layout.shared.iter().rfind(|map| map.range.contains(&address));
+        shared.map_or(self.id, |map| map.owner)
     }
 
     /// Returns the addresses of the first thread's stack.
@@ -100,8 +120,8 @@ impl Space {
 
     /// Returns the file and the offset for an anonymous shared map. A file lasts as long as its
     /// process and takes a descriptor, so only the first few maps get their own. Later small ones
-    /// share a pool.
-    fn back_shared_map(&self, mapping: &Mapping<'_>) -> Option<(Arc<MemoryFile>, u64)> {
+    /// share a pool. With `None`, the map stays anonymous, and a snapshot cannot copy it.
+    fn back_shared_map(&self, mapping: &Mapping<'_>) -> Option<Backing> {
         const MAX_FILES: usize = 32;
         const MAX_POOLED_LEN: u64 = 1 << 20;
         const POOL_SIZE: u64 = 256 << 20;
@@ -110,20 +130,27 @@ impl Space {
         if mapping.flags & libc::MAP_TYPE != libc::MAP_SHARED || mapping.len >= HUGE {
             return None;
         }
-        let (layout, len) = (&mut *self.layout(), mapping.len.next_multiple_of(PAGE) as u64);
+
+        let layout = &mut *self.layout();
+        let len = mapping.len.next_multiple_of(PAGE) as u64;
         let create = || MemoryFile::new().ok().map(Arc::new);
-        let (file, offset) = if layout.shared_files.len() >= MAX_FILES / 2
+        // Half of the files are kept for the maps that are too large for the pool.
+        let is_pooled = layout.shared_files.len() >= MAX_FILES / 2
             && len <= MAX_POOLED_LEN
-            && layout.pooled < POOL_SIZE
-        {
+            && layout.pooled < POOL_SIZE;
+
+        let backing = if is_pooled {
+            let offset = layout.pooled * SPREAD;
             layout.pool = layout.pool.take().or_else(create);
             layout.pooled += len;
-            (layout.pool.clone()?, (layout.pooled - len) * SPREAD)
+            Backing { file: layout.pool.clone()?, offset }
+        } else if layout.shared_files.len() < MAX_FILES {
+            Backing { file: create()?, offset: 0 }
         } else {
-            ((layout.shared_files.len() < MAX_FILES).then(create)??, 0)
+            return None;
         };
-        file.set_len(offset + len);
-        Some((file, offset))
+        backing.file.set_len(backing.offset + len);
+        Some(backing)
     }
 
     /// Keeps `allocate` from handing out addresses that the program has chosen itself.
@@ -135,6 +162,7 @@ impl Space {
         start
     }
 
+    /// Reserves addresses that no map has had before.
     fn allocate(&self, len: usize, alignment: usize) -> SysResult<Addr> {
         let layout = &mut *self.layout();
         let (next, range) = match len {
@@ -159,8 +187,14 @@ impl Space {
 pub(crate) struct Remote {
     thread: Arc<child::Thread>,
     space: Arc<Space>,
-    /// The last small read, with its address. Strings and arrays are read piece by piece.
-    cache: RefCell<(usize, Vec<u8>)>,
+    cache: RefCell<ReadAhead>,
+}
+
+/// The bytes that the last small read has fetched. Strings and arrays are read piece by piece.
+#[derive(Default)]
+struct ReadAhead {
+    start: usize,
+    bytes: Vec<u8>,
 }
 
 impl Remote {
@@ -181,9 +215,12 @@ impl Remote {
         if !HEAP.contains(&wanted) {
             return Ok(current);
         }
-        let (old, new) = (current.next_multiple_of(PAGE), wanted.next_multiple_of(PAGE));
+
+        let old = current.next_multiple_of(PAGE);
+        let new = wanted.next_multiple_of(PAGE);
         if new > old {
             match self.map_zeros(old..new, PROT_READ | PROT_WRITE) {
+                // `brk` reports a failure by returning the old end.
                 Err(Stop::Error(_)) => return Ok(current),
                 result => result?,
             }
@@ -200,10 +237,12 @@ impl Remote {
         const MAX_STACK: u64 = 1 << 30;
         /// The part of the stack that Linux maps before a program starts.
         const INITIAL_STACK: usize = 128 << 10;
-        let (old, size) = (self.space.stack(), resources.limit(libc::RLIMIT_STACK).min(MAX_STACK));
+        let old = self.space.stack();
+        let size = resources.limit(libc::RLIMIT_STACK).min(MAX_STACK);
         let in_use = if old.contains(&pointer) { pointer } else { STACK.end };
-        let start = (STACK.end - size as usize).min((in_use - INITIAL_STACK).max(old.start));
-        let start = start / PAGE * PAGE;
+        let lowest_needed = (in_use - INITIAL_STACK).max(old.start);
+        let start = (STACK.end - size as usize).min(lowest_needed) / PAGE * PAGE;
+
         let limits = [libc::RLIMIT_AS, libc::RLIMIT_DATA]
             .map(|resource| (resource, resources.limit(resource)));
         let lowered =
@@ -216,6 +255,7 @@ impl Remote {
                 self.thread.limit_memory(resource, bytes)?;
             }
         }
+
         if start < old.start {
             self.map_zeros(start..old.start, PROT_READ | PROT_WRITE)?;
         } else if start > old.start {
@@ -227,11 +267,11 @@ impl Remote {
 
     /// Maps at the address that the program asks for, or else at a new one. `memory` backs an
     /// anonymous map.
-    fn place(&self, mapping: &Mapping<'_>, memory: Option<&(Arc<MemoryFile>, u64)>) -> SysResult {
+    fn place(&self, mapping: &Mapping<'_>, memory: Option<&Backing>) -> SysResult {
         let Mapping { address: Addr(hint), len, flags, file, .. } = *mapping;
         let (flags, backing) = match memory {
-            Some((memory, offset)) => {
-                (flags & !libc::MAP_ANONYMOUS, Some((memory.as_fd(), *offset)))
+            Some(memory) => {
+                (flags & !libc::MAP_ANONYMOUS, Some((memory.file.as_fd(), memory.offset)))
             }
             None => (flags, file),
         };
@@ -239,18 +279,23 @@ impl Remote {
         if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {
             return self.thread.map(mapping).map(|start| self.space.claim(start, len));
         }
+
+        // A hint is tried only below the heap, where it cannot disturb the addresses of other maps.
         let flags = flags | MAP_FIXED_NOREPLACE;
         let is_low = flags & MAP_32BIT != 0;
-        if hint >= PAGE && hint.saturating_add(len) < if is_low { LOW.end } else { HEAP.start } {
+        let hint_limit = if is_low { LOW.end } else { HEAP.start };
+        if hint >= PAGE && hint.saturating_add(len) < hint_limit {
             match self.thread.map(&Mapping { address: Addr(hint / PAGE * PAGE), flags, ..*mapping })
             {
                 Err(Stop::Error(_)) => {}
                 result => return result,
             }
         }
+
         if is_low {
             return self.place_low(&Mapping { flags, ..*mapping });
-        } else if flags & libc::MAP_GROWSDOWN != 0 {
+        }
+        if flags & libc::MAP_GROWSDOWN != 0 {
             self.space.allocate(GROWTH, PAGE)?;
         }
         let alignment = if file.is_some() { FILE_ALIGNMENT } else { PAGE };
@@ -270,9 +315,10 @@ impl Remote {
         {
             match self.thread.map(&Mapping { address: Addr(start), ..*mapping }) {
                 Err(Stop::Error(Errno(libc::EEXIST))) => {}
-                result => {
-                    let end = start + mapping.len.next_multiple_of(PAGE);
-                    return result.inspect(|_| self.space.layout().next_low = end);
+                Err(stop) => return Err(stop),
+                Ok(address) => {
+                    self.space.layout().next_low = start + mapping.len.next_multiple_of(PAGE);
+                    return Ok(address);
                 }
             }
         }
@@ -282,22 +328,24 @@ impl Remote {
 
 impl Memory for Remote {
     fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
+        // The next page may not be mapped.
         let ahead = READ_AHEAD.min(PAGE - address.0 % PAGE);
         if into.is_empty() || into.len() >= ahead {
             return self.thread.read(address, into);
         }
-        let (start, cached) = &mut *self.cache.borrow_mut();
-        if address.0 < *start || address.0 - *start + into.len() > cached.len() {
+
+        let cache = &mut *self.cache.borrow_mut();
+        if address.0 < cache.start || address.0 - cache.start + into.len() > cache.bytes.len() {
             let mut bytes = vec![0; ahead];
             self.thread.read(address, &mut bytes)?;
-            (*start, *cached) = (address.0, bytes);
+            *cache = ReadAhead { start: address.0, bytes };
         }
-        into.copy_from_slice(&cached[address.0 - *start..][..into.len()]);
+        into.copy_from_slice(&cache.bytes[address.0 - cache.start..][..into.len()]);
         Ok(())
     }
 
     fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
-        self.cache.borrow_mut().1.clear();
+        self.cache.borrow_mut().bytes.clear();
         self.thread.write(address, bytes)
     }
 }
@@ -308,6 +356,7 @@ impl AddressSpace for Remote {
     }
 
     fn check_mapped(&self, address: Addr, len: usize) -> SysResult<()> {
+        // `MS_ASYNC` does nothing, except that it fails for a range that is not mapped.
         let arguments = [address.0, len, libc::MS_ASYNC as usize, 0, 0, 0];
         self.thread.call(libc::SYS_msync, arguments).map(drop)
     }
@@ -316,7 +365,7 @@ impl AddressSpace for Remote {
         /// If a map below this size fails, blame the host's lack of memory, not the program.
         const PLAUSIBLE_LEN: usize = 1 << 30;
         let is_shared = mapping.file.is_none() && mapping.flags & libc::MAP_SHARED != 0;
-        let memory = is_shared.then(|| self.space.back_shared_map(&mapping)).flatten();
+        let memory = if is_shared { self.space.back_shared_map(&mapping) } else { None };
         let start = match self.place(&mapping, memory.as_ref()) {
             Err(Stop::Error(Errno(libc::ENOMEM)))
                 if mapping.len < PLAUSIBLE_LEN
@@ -329,8 +378,9 @@ impl AddressSpace for Remote {
         };
         if is_shared {
             let mut layout = self.space.layout();
-            layout.shared.push((start..start + mapping.len, self.space.id));
-            if let Some((file, _)) = memory
+            let range = start..start + mapping.len;
+            layout.shared.push(SharedMap { range, owner: self.space.id });
+            if let Some(Backing { file, .. }) = memory
                 && !layout.shared_files.iter().any(|other| Arc::ptr_eq(other, &file))
             {
                 layout.shared_files.push(file);
@@ -352,7 +402,8 @@ impl AddressSpace for Remote {
         let grows = len.div_ceil(PAGE) > old_len.div_ceil(PAGE);
         let moves = flags & (libc::MREMAP_FIXED | libc::MREMAP_MAYMOVE) == libc::MREMAP_MAYMOVE;
         if moves && (grows || flags & libc::MREMAP_DONTUNMAP != 0) {
-            (flags, target) = (flags | libc::MREMAP_FIXED, self.space.allocate(len, PAGE)?);
+            flags |= libc::MREMAP_FIXED;
+            target = self.space.allocate(len, PAGE)?;
         }
         let arguments = [address, old_len, len, flags as usize, target.0, 0];
         self.thread

@@ -42,7 +42,7 @@ pub struct Config {
     pub defers_texts: bool,
     /// Whether to log [`Effect`](crate::Effect)s, which cues need too.
     pub logs_effects: bool,
-    /// Whether those include the reads of a file that has a shared lock.
+    /// Whether the logged effects include the reads of a file that has a shared lock.
     pub logs_locked_reads: bool,
     /// Whether to collect [`host_reads`](crate::control::host_reads). This does not affect the run.
     pub logs_host_reads: bool,
@@ -94,6 +94,7 @@ pub struct Config {
     pub unsimulated: &'static [(&'static str, &'static str)],
 }
 
+/// The whole state of a simulation.
 pub(crate) struct Kernel {
     /// Nanoseconds since the simulation started, independent of any machine's clock.
     pub(crate) now: u64,
@@ -117,6 +118,7 @@ pub(crate) struct Kernel {
     /// The processes that have exited, with their status if it is known.
     pub(crate) exits: VecDeque<(Id, Option<i32>)>,
     timers: BTreeMap<TimerId, Event>,
+    /// The number of timers so far, from which each takes its `order`.
     timers_set: u64,
     /// The timers that follow a wall clock, by their `order`.
     wall_timers: BTreeMap<u64, WallTimer>,
@@ -176,6 +178,7 @@ impl Kernel {
             wall_timers: BTreeMap::new(),
             config,
         };
+        // The first machine is `Id::TEST`, on which the harness runs.
         kernel.add_machine(Ipv4Addr::new(10, 1, 255, 255), "test");
         kernel
     }
@@ -223,7 +226,8 @@ impl Kernel {
 
     /// Prepares a machine for a new process.
     pub(crate) fn boot(&mut self, machine: Id) {
-        (self.machines[machine.0].powered, self.machines[machine.0].is_up) = (true, true);
+        self.machines[machine.0].powered = true;
+        self.machines[machine.0].is_up = true;
         self.fs.abandon_syncs(machine);
         if let Some(disk) = self.fs.faults(machine) {
             disk.returned_error = false;
@@ -249,6 +253,7 @@ impl Kernel {
     /// Applies a pending signal of a closure whose handler has since been removed.
     pub(crate) fn apply_default_action(&mut self, thread: ThreadId, signal: i32) {
         if !is_ignored_by_default(signal) {
+            // This is the status that a shell reports for a process that a signal has killed.
             self.exit(self.scheduler.threads[thread].machine, Some(128 + signal));
         }
     }
@@ -256,6 +261,7 @@ impl Kernel {
     /// Cuts a machine's power, and returns the fate of each unsynced write. The machine's network
     /// peers are not notified.
     pub(crate) fn lose_power(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
+        // The power goes first, so that closing the sockets sends nothing.
         self.machines[machine.0].powered = false;
         self.crash(machine);
         self.forget_connections(machine);
@@ -294,15 +300,19 @@ impl Kernel {
             self.wall_timers.iter_mut().filter(|(_, timer)| timer.machine == machine)
         {
             let event = self.timers.remove(&TimerId { at: timer.at, order });
-            timer.at = self.machines[machine.0].when(self.now, true, timer.reading);
-            self.timers.extend(event.map(|event| (TimerId { at: timer.at, order }, event)));
+            timer.at = self.machines[machine.0].when_wall(self.now, timer.reading);
+            if let Some(event) = event {
+                self.timers.insert(TimerId { at: timer.at, order }, event);
+            }
         }
     }
 
     /// Sets a timer for another time, and keeps its rank among simultaneous ones.
     pub(crate) fn move_timer(&mut self, id: TimerId, at: u64) -> TimerId {
-        let (moved, event) = (TimerId { at, ..id }, self.timers.remove(&id));
-        self.timers.extend(event.map(|event| (moved, event)));
+        let moved = TimerId { at, ..id };
+        if let Some(event) = self.timers.remove(&id) {
+            self.timers.insert(moved, event);
+        }
         moved
     }
 
@@ -323,7 +333,9 @@ impl Kernel {
 
     /// Fires the timers that are due.
     pub(crate) fn fire_timers(&mut self) {
-        while let Some(timer) = self.timers.first_entry().filter(|t| t.key().at <= self.now) {
+        while let Some(timer) = self.timers.first_entry()
+            && timer.key().at <= self.now
+        {
             self.wall_timers.remove(&timer.key().order);
             match timer.remove() {
                 Event::Timeout(thread) => self.time_out(thread),

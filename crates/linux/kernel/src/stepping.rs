@@ -7,7 +7,10 @@
 //! or within an interpreter. It is slow, so it makes many stops in a stretch. Two threads that both
 //! stop often pass their windows at about the same time, and shrinking keeps the stop that matters.
 //!
-//! New cases have only [`Stops::Anywhere`]. The other rules replay cases that were saved unshrunk.
+//! New cases have only [`Stops::Anywhere`]. The other rules stop only at atomic instructions, and
+//! remain so that older saved cases replay. Of those, [`Stops::InStep`] keeps threads level: one
+//! that reaches a site before all others is *ahead*, and stops. Another may then pass a few new
+//! sites, its *detours*, to catch up with it.
 
 use node::Rng;
 use std::collections::BTreeMap;
@@ -47,7 +50,7 @@ pub(crate) struct Stepped {
 #[derive(Default)]
 pub(crate) struct Visits {
     counts: BTreeMap<Site, u32>,
-    /// The one before which it stands.
+    /// The site before which it stands.
     current: Option<Site>,
 }
 
@@ -93,7 +96,9 @@ impl Stepped {
     /// Notes that a thread runs on.
     pub(crate) fn leave(&mut self, visits: &mut Visits) {
         let Some(site) = visits.current.take() else { return };
-        self.ahead.take_if(|ahead| *ahead == site);
+        if self.ahead == Some(site) {
+            self.ahead = None;
+        }
 
         let count = *visits.counts.get(&site).expect("`arrive` counts the site that it sets");
         let passed = self.passed.entry(site).or_default();

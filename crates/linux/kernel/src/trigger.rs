@@ -1,5 +1,9 @@
 //! Faults that are placed at system calls or on packets. `syscall::faults` and `net::link` inject
 //! them.
+//!
+//! A [`Trigger`] counts a machine's calls of some kinds, and acts at the `nth`. A [`Cue`] counts
+//! only the calls with one label, which are the machine's [`Effect`]s. Either can *stop* the
+//! thread, so that the harness can inject a fault, such as a crash, at that exact point.
 
 use crate::errno::SysResult;
 use crate::excerpts::Excerpt;
@@ -49,8 +53,9 @@ pub struct Effect<L = String> {
     pub sent: Option<(Id, u64)>,
     /// Whether it is a send that opens an HTTP/1 message, which an error can replace.
     pub is_answerable: bool,
-    /// How often its machine has released a file lock, or emptied a file by opening it. The first
-    /// ends a transaction of SQLite, and after the second a crash would leave that file empty.
+    /// The number of times that its machine has released a file lock, or emptied a file by opening
+    /// it. Effects with different epochs lie on different sides of such an event: an unlock ends a
+    /// transaction of SQLite, and a crash after a truncation would leave the file empty.
     pub epoch: u64,
 }
 
@@ -96,7 +101,7 @@ pub enum Response {
     Delay(u64),
     /// The effect is a send, and its connection breaks. The fault's `ends` and `nth` are ignored.
     Break(ConnectionFault),
-    /// The same, but the send succeeds, and the connection breaks this many nanoseconds later.
+    /// Like `Break`, but the send succeeds, and the break comes this many nanoseconds later.
     BreakLater(u64, ConnectionFault),
     /// The effect is a send over TCP, which arrives only after its sender has given up.
     Stall(Stall),
@@ -141,8 +146,10 @@ pub struct ConnectionFault {
     pub breakage: Breakage,
 }
 
+/// The faults that wait for their moment, and the events that wake the harness.
 #[derive(Default)]
 pub(crate) struct Triggers {
+    /// The triggers that have not fired, each with its machine.
     pub(crate) armed: Vec<(Id, Trigger)>,
     pub(crate) cues: Vec<Cue>,
     /// The effects so far, if [`Config::logs_effects`](crate::Config::logs_effects) is set.
@@ -153,17 +160,17 @@ pub(crate) struct Triggers {
     pub(crate) connections: Vec<ConnectionFault>,
     /// The fault that a cue has placed on the send in progress.
     pub(crate) at_send: Option<ConnectionFault>,
-    /// The delay, the stall or the later break that a cue has placed on it.
+    /// The delay, the stall or the later break that a cue has placed on the send in progress.
     pub(crate) after_send: Option<Response>,
     /// Whether [`next_stop`](crate::next_stop) is to return early.
     pub(crate) is_interrupted: bool,
-    /// When it returns at the latest.
+    /// When `next_stop` returns at the latest.
     pub(crate) deadline: Option<u64>,
-    /// Whether each line of a program's output interrupts it.
+    /// Whether each line of a program's output interrupts `next_stop`.
     pub(crate) watches_output: bool,
-    /// Whether each end of a connection interrupts it.
+    /// Whether each closing of a connection interrupts `next_stop`.
     pub(crate) watches_closings: bool,
-    /// The stops that the harness has not handled yet.
+    /// The numbers of the stops that the harness has not handled yet.
     pub(crate) stops: VecDeque<usize>,
 }
 
@@ -173,6 +180,7 @@ pub(crate) struct Faulting {
     /// The kind of call that this one was last counted as. A synchronous write is counted as a
     /// write, and then as a sync.
     pub(crate) entered: Option<Syscall>,
+    /// The stops that are still to come in this call, as in [`Action::Stop`].
     pub(crate) stops: Vec<(Edge, usize)>,
     pub(crate) error: Option<IoError>,
     /// The number of bytes that an interrupted write has stored.
@@ -184,7 +192,8 @@ pub(crate) struct Faulting {
 impl Faulting {
     /// Returns whether a write is to be interrupted or cut short.
     pub(crate) fn splits_write(&self) -> bool {
-        self.error == Some(IoError::Short) || self.stops.iter().any(|stop| stop.0 == Edge::During)
+        let stops_midway = self.stops.iter().any(|(edge, _)| *edge == Edge::During);
+        self.error == Some(IoError::Short) || stops_midway
     }
 
     /// Returns the `errno` of the injected error.

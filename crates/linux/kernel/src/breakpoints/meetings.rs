@@ -8,7 +8,8 @@ use super::{Arrival, Place, Watched};
 use crate::os::code::Access;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Later rounds of a loop are left to random cases. A thread that spins would have no end of them.
+/// The number of a loop's rounds that can have meetings. Later ones are left to random cases,
+/// because a thread that spins would have endless rounds.
 const MAX_ROUNDS: u32 = 2;
 
 /// A thread's way through a site.
@@ -40,7 +41,7 @@ pub struct Survey {
     pub is_cut_short: bool,
     /// Whether the functions of an executable are unknown, so that it has no sites.
     pub has_opaque_code: bool,
-    /// Those that follow the last preemption at a site, in order.
+    /// The meetings that follow the last preemption at a site, in order.
     pub meetings: Vec<Meeting>,
     /// Whether there are more, in later rounds of loops.
     pub skips_rounds: bool,
@@ -57,6 +58,7 @@ impl Watched {
         };
 
         // For each word: the threads that use it later, and whether they write.
+        // The meetings are collected in reverse too, so one after an access is added first.
         let mut later = BTreeMap::<_, BTreeSet<(u32, bool)>>::new();
         for Visit { arrival, thread, process, has_rival } in
             self.visits[self.settled..].iter().rev()
@@ -75,6 +77,7 @@ impl Watched {
                 if writes {
                     survey.meetings.push(at(true));
                 }
+                // A thread that was already preempted before this site needs no second try there.
                 if arrival.stops == 0 {
                     survey.meetings.push(at(false));
                 }

@@ -1,13 +1,14 @@
 //! The places at which breakpoints can preempt a machine's threads.
 //!
-//! An uncontended lock or an atomic makes no system call, so a race on those has none within its
-//! window. But a thread passes few of them, and a breakpoint at each costs nothing in between.
+//! An uncontended lock or an atomic makes no system call, so preempting threads at their calls
+//! cannot find a race between two such instructions. But a thread passes few of them, so each can
+//! have a breakpoint, and the code between them runs at full speed.
 //!
 //! A *site* is such an instruction, a *hit* is a thread's arrival at one, and a *path* is a site
-//! together with its callers.
+//! together with its callers. A *rival* is another thread of the same process.
 //!
-//! `rules` chooses among the places at random. `meetings` finds the few that a search must try to
-//! have tried every schedule.
+//! `rules` chooses at random where to preempt. `meetings` finds the few places at which a
+//! preemption changes the order, so that a search can try all schedules.
 
 mod meetings;
 mod rules;
@@ -81,10 +82,11 @@ pub(crate) struct Watched {
     pub(crate) priorities: Priorities,
     /// The number of hits.
     steps: u32,
-    /// The rank of each path.
+    /// The [rank](Step::rank) of each path.
     paths: BTreeMap<u64, u32>,
     /// The number of paths in each crate.
     crates: BTreeMap<String, u32>,
+    /// The sites that threads have passed, in order.
     visits: Vec<Visit>,
     /// The number of visits before the last preemption.
     settled: usize,
@@ -120,7 +122,7 @@ impl Watched {
     }
 }
 
-/// Returns the first part of a function's path. All functions of C have the same: none.
+/// Returns the crate of a Rust function, or the package of a Go function. For C, this is empty.
 fn crate_of(function: &str) -> &str {
     let path = function.trim_start_matches('<');
     path.split_once("::").or_else(|| path.split_once('.')).map_or("", |(first, _)| first)

@@ -155,8 +155,8 @@ impl Kernel {
     pub(crate) fn shared_files(&mut self) -> Image {
         for inode in self.fs.maps.inodes() {
             match self.fs[inode].mount {
-                Mount::Overlay => self.collect_stores(Id::TEST, inode, false),
-                Mount::Disk(machine) => self.collect_stores(machine, inode, false),
+                Mount::Overlay => self.collect_stores(Id::TEST, inode),
+                Mount::Disk(machine) => self.collect_stores(machine, inode),
                 Mount::System => {}
             }
         }

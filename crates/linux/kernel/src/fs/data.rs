@@ -1,4 +1,11 @@
 //! Writes, syncs and power losses, which move data between the page cache and the disks.
+//!
+//! A write changes the file that programs see at once, and is appended to the file's log on its
+//! disk. Each change gets a [`Mark`], which is its position in the order of all changes. A sync
+//! makes the changes before its own mark durable, and a power loss decides the fate of the others.
+//!
+//! Faults affect only what a machine does on its *own* disk. Programs' stores through memory maps
+//! are not seen as they happen, so they are *collected* as writes when it matters.
 
 use super::sharing::FileChange;
 use super::{FileSystem, Mount, ROOT};
@@ -56,18 +63,20 @@ impl FileSystem {
 
     /// Fails with `ENOSPC` if the inode is on the machine's own disk and the disk is full.
     pub(crate) fn check_space(&mut self, here: Id, inode: Ino) -> Result<(), Errno> {
-        let own = self.is_own(here, inode);
-        match self.faults(here).filter(|faults| own && (faults.full || faults.failing_writes > 0)) {
-            Some(faults) => {
-                if faults.full {
-                    faults.effects.add(FaultKind::FullDisk);
-                }
-                faults.failing_writes = faults.failing_writes.saturating_sub(1);
-                faults.returned_error = true;
-                fail(libc::ENOSPC)
-            }
-            None => Ok(()),
+        if !self.is_own(here, inode) {
+            return Ok(());
         }
+        let Some(faults) = self.faults(here) else { return Ok(()) };
+        if !faults.full && faults.failing_writes == 0 {
+            return Ok(());
+        }
+
+        if faults.full {
+            faults.effects.add(FaultKind::FullDisk);
+        }
+        faults.failing_writes = faults.failing_writes.saturating_sub(1);
+        faults.returned_error = true;
+        fail(libc::ENOSPC)
     }
 }
 
@@ -75,6 +84,7 @@ impl Kernel {
     /// Changes a regular file, and records that in the log.
     pub(crate) fn write_file(&mut self, here: Id, inode: Ino, write: Write) -> Result<(), Errno> {
         self.fs[inode].file()?.check_seals(&write)?;
+        // As on Linux, a truncation or a hole first waits for the direct writes in flight.
         if !matches!(write, Write::Data { .. }) {
             self.store_direct_writes(here, inode);
         }
@@ -85,7 +95,8 @@ impl Kernel {
 
     /// Changes a regular file. On another machine's disk, the change is durable at once.
     pub(crate) fn apply_write(&mut self, here: Id, inode: Ino, write: Write) -> Result<(), Errno> {
-        let (now, fs) = (self.timestamp(here), &mut self.fs);
+        let now = self.timestamp(here);
+        let fs = &mut self.fs;
         // A power loss may undo a truncation, so a disk needs all of the old contents.
         let needed = match (&write, fs[inode].mount) {
             (Write::Length(len), Mount::Overlay) => *len,
@@ -95,7 +106,10 @@ impl Kernel {
         fs[inode].file()?.copy_up(needed)?;
         fs[inode].touch(now);
         fs[inode].last_change = Some(FileChange { writer: here, at: self.now });
-        let (own, mark, mount) = (fs.is_own(here, inode), fs.next_mark(), fs[inode].mount);
+
+        let own = fs.is_own(here, inode);
+        let mark = fs.next_mark();
+        let mount = fs[inode].mount;
         let is_contained = fs[inode].volume != Default::default();
         if !own
             && !is_contained
@@ -108,12 +122,15 @@ impl Kernel {
             let label = || format!("{} · {}", fs.describe(inode), write.describe());
             self.watch.note_change(here, mark, kind, label);
         }
+
         let file = fs.inodes[inode.0].file()?;
         let disk = if let Mount::Disk(machine) = mount { fs.disks.get_mut(&machine) } else { None };
         let Some(disk) = disk else {
             file.apply(&write);
             return Ok(());
         };
+
+        // The log needs the pages as they were before this write.
         let unchanged = || ContentLog::synced(Arc::new(file.pages.clone()));
         let log = disk.files.entry(inode).or_insert_with(unchanged);
         log.redirty(mark, &write, &file.pages);
@@ -143,30 +160,43 @@ impl Kernel {
 
     /// Returns at most the last `limit` bytes of the regular file at an absolute path.
     pub(crate) fn tail(&mut self, here: Id, path: &Path, limit: u64) -> Option<Vec<u8>> {
-        let inode = self.find(here, ROOT, path.as_os_str().as_encoded_bytes(), false).ok()?;
+        let follows_link = false;
+        let inode =
+            self.find(here, ROOT, path.as_os_str().as_encoded_bytes(), follows_link).ok()?;
         let pages = &self.fs[inode].file().ok()?.pages;
         Some(pages.read(pages.len().saturating_sub(limit), limit))
     }
 
     /// Converts the stores to a file's memory maps into writes by the machine `here`.
-    pub(crate) fn collect_stores(&mut self, here: Id, inode: Ino, record: bool) {
-        for write in self.fs[inode].file().map(|file| file.dirty_pages()).unwrap_or_default() {
-            if record {
-                self.record_write(here, inode, &write);
-            }
+    pub(crate) fn collect_stores(&mut self, here: Id, inode: Ino) {
+        for write in self.pending_stores(inode) {
             self.apply_write(here, inode, write).expect("a mirrored file is in memory");
         }
+    }
+
+    /// Like [`collect_stores`](Self::collect_stores), but the log shows each write.
+    fn collect_and_record_stores(&mut self, here: Id, inode: Ino) {
+        for write in self.pending_stores(inode) {
+            self.record_write(here, inode, &write);
+            self.apply_write(here, inode, write).expect("a mirrored file is in memory");
+        }
+    }
+
+    /// Returns the pages that maps have changed. Only a regular file has any.
+    fn pending_stores(&mut self, inode: Ino) -> Vec<Write> {
+        self.fs[inode].file().map(|file| file.dirty_pages()).unwrap_or_default()
     }
 
     /// Starts a sync on a machine's own disk. Returns a mark and the time at which the sync ends.
     /// The sync covers the changes up to that mark.
     pub(crate) fn start_sync(&mut self, here: Id, target: &SyncTarget) -> (Mark, u64) {
         match target.only() {
-            Some(inode) => self.collect_stores(here, inode, true),
+            Some(inode) => self.collect_and_record_stores(here, inode),
             None => self.collect_disk_stores(here),
         }
-        let (mark, mut end) =
-            (self.fs.next_mark(), self.now.saturating_add(nanos(self.config.sync)));
+
+        let mark = self.fs.next_mark();
+        let mut end = self.now.saturating_add(nanos(self.config.sync));
         if let Some(disk) = self.fs.disks.get_mut(&here) {
             disk.syncing.push((target.clone(), mark));
             if disk.faults.sync_delay > 0 {
@@ -178,9 +208,11 @@ impl Kernel {
         (mark, end)
     }
 
-    /// Ends a sync, and returns whether it succeeded. It always fails if `doomed` is set. If
-    /// `fallible` is set, it also fails when the disk's `fail_next_sync` flag is set, and clears
-    /// that flag.
+    /// Ends a sync, and returns whether it succeeded.
+    ///
+    /// A `doomed` sync has an injected error of its own, and always fails. A `fallible` one, whose
+    /// caller can report an error, also fails if the disk's `fail_next_sync` is set, and clears
+    /// that.
     pub(crate) fn finish_sync(
         &mut self,
         here: Id,
@@ -194,28 +226,36 @@ impl Kernel {
         let FileSystem { disks, inodes, .. } = &mut self.fs;
         let Some(disk) = disks.get_mut(&here) else { return true };
         disk.syncing.retain(|(_, start)| *start != mark);
+
         let is_next = fallible && std::mem::take(&mut disk.faults.fail_next_sync);
         disk.faults.sync_failed |= is_next;
         let fails = doomed || is_next;
         let mut evicted = Vec::new();
         if fails {
             disk.faults.returned_error = true;
-            let (pages, evicts) = (target.pages(disk.profile), disk.faults.evicts);
+            let pages = target.pages(disk.profile);
+            let evicts = disk.faults.evicts;
             for (inode, log) in disk.logs(only) {
                 if let Ok(file) = inodes[inode.0].file() {
                     file.failed_syncs += 1;
                     log.fail(mark, &pages, &file.pages);
-                    evicted.extend(evicts.then_some(*inode));
+                    if evicts {
+                        evicted.push(*inode);
+                    }
                 }
             }
         } else {
-            disk.sync(target, mark, !inodes[target.inode().0].names.is_empty());
+            let is_linked = !inodes[target.inode().0].names.is_empty();
+            disk.sync(target, mark, is_linked);
         }
+
         let label = if fails { "failed sync" } else { "sync" };
         self.watch.note_change(here, mark, DiskChange::Sync, || format!("{name} · {label}"));
         let text = if fails { format!("{name} fails") } else { name.clone() };
         self.record(here, Activity::Sync, None, text, &[]).file = (!fails).then_some(name);
-        evicted.into_iter().for_each(|inode| self.evict_pages(here, inode, ALL_PAGES));
+        for inode in evicted {
+            self.evict_pages(here, inode, ALL_PAGES);
+        }
         !fails
     }
 
@@ -235,18 +275,22 @@ impl Kernel {
             return;
         }
         // A store through a map makes its page dirty again.
-        self.collect_stores(here, inode, false);
+        self.collect_stores(here, inode);
         let FileSystem { disks, inodes, .. } = &mut self.fs;
         let log = disks.get_mut(&here).and_then(|disk| disk.files.get_mut(&inode));
         let Some((log, file)) = log.zip(inodes[inode.0].file().ok()) else { return };
         let reread = log.evict(pages, file.len());
-        reread.iter().for_each(|write| file.apply(write));
+        for write in &reread {
+            file.apply(write);
+        }
+
         if let Some(first) = reread.first() {
             let more = if reread.len() > 1 { " and more" } else { "" };
-            let (name, rule) = (self.fs.describe(inode), Rule::Eviction);
+            let name = self.fs.describe(inode);
+            let rule = Rule::Eviction;
+            let (rule_name, ..) = rule.describe();
             let text = format!(
-                "rule {}: {} · the cache drops {name} · {}{more}",
-                rule.describe().0,
+                "rule {rule_name}: {} · the cache drops {name} · {}{more}",
                 rule.evidence(),
                 first.describe()
             );
@@ -259,20 +303,22 @@ impl Kernel {
         self.collect_disk_stores(machine);
         let mark = self.fs.next_mark();
         if let Some(disk) = self.fs.disks.get_mut(&machine) {
-            disk.sync(&SyncTarget::Disk(disk.root), mark, false);
+            let is_linked = false;
+            disk.sync(&SyncTarget::Disk(disk.root), mark, is_linked);
         }
     }
 
     pub(crate) fn collect_disk_stores(&mut self, machine: Id) {
         for inode in self.fs.maps.inodes() {
             if self.fs.is_own(machine, inode) {
-                self.collect_stores(machine, inode, false);
+                self.collect_stores(machine, inode);
             }
         }
     }
 
     /// Applies a power loss to a machine's disk, and returns the fate of each unsynced write.
     pub(crate) fn lose_unsynced(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
+        /// Keeps these draws apart from the machine's others.
         const POWER_LOSS: u64 = u64::MAX;
         self.collect_disk_stores(machine);
         let key = mix(self.machines[machine.0].key(self.config.seed), POWER_LOSS);
@@ -280,6 +326,7 @@ impl Kernel {
         let Some((snapshot, mut disk)) = fs.snapshot(machine).zip(fs.disks.remove(&machine)) else {
             return Vec::new();
         };
+
         let writeback = snapshot.writeback();
         let after = writeback.apply(loss, key);
         let restored = disk.names.lose(&after.names);
@@ -289,8 +336,10 @@ impl Kernel {
                 file.replace(Pages::clone(pages));
             }
         }
+
         let displaced: Vec<_> =
             restored.iter().filter_map(|(slot, inode)| fs.set_entry(slot, *inode)).collect();
+
         // An unlinked directory's former parent may now be its descendant. Avoid that cycle.
         for inode in &mut fs.inodes {
             if inode.mount == Mount::Disk(machine)
@@ -299,9 +348,13 @@ impl Kernel {
                 slot.directory = disk.root;
             }
         }
+
+        // No process survives a power loss, so the files without a name are gone.
         let orphans = disk.take_orphans();
         fs.disks.insert(machine, disk);
-        displaced.into_iter().chain(orphans).for_each(|inode| fs.evict(inode));
+        for inode in displaced.into_iter().chain(orphans) {
+            fs.evict(inode);
+        }
         writeback.describe(&after)
     }
 }

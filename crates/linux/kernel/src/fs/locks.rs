@@ -92,15 +92,17 @@ impl Locks {
     /// Takes a lock. It replaces its owner's locks in that range, and merges with adjacent ones.
     pub(crate) fn insert(&mut self, mut lock: Lock) {
         self.remove(&lock);
-        let kind = (lock.object, lock.owner, lock.exclusive);
-        self.held.retain(|held| {
-            let merges = (held.object, held.owner, held.exclusive) == kind
-                && (held.end == lock.start || held.start == lock.end);
-            if merges {
-                (lock.start, lock.end) = (lock.start.min(held.start), lock.end.max(held.end));
-            }
-            !merges
+
+        let Lock { object, owner, exclusive, start, end } = lock;
+        let adjacent = self.held.extract_if(.., |held| {
+            let is_alike =
+                held.object == object && held.owner == owner && held.exclusive == exclusive;
+            is_alike && (held.end == start || held.start == end)
         });
+        for held in adjacent {
+            lock.start = lock.start.min(held.start);
+            lock.end = lock.end.max(held.end);
+        }
         self.held.push(lock);
     }
 

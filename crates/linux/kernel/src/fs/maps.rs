@@ -171,7 +171,7 @@ impl Kernel {
         // part of one for each method that it compiles.
         let is_memory = self.fs[map.inode].mount == Mount::System;
         if last || map.shared && map.may_write && !is_memory {
-            self.collect_stores(map.machine, map.inode, false);
+            self.collect_stores(map.machine, map.inode);
         }
         if last && let Ok(file) = self.fs[map.inode].file() {
             file.drop_mirror();

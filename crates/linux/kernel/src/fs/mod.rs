@@ -69,6 +69,7 @@ pub(crate) struct FileSystem {
     settings: node::Map<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
+    /// What the run has learned from the host's files, if that is logged.
     reads: Option<reads::HostReads>,
     host: crate::os::files::Environment,
     /// The directory that holds the disks' mount points.
@@ -78,10 +79,11 @@ pub(crate) struct FileSystem {
     pub(crate) locks: locks::Locks,
     pub(crate) lookups: lookups::Lookups,
     pub(crate) maps: maps::Maps,
+    /// The paths that each machine has changed outside its own disk, where no fault strikes.
     stray_writes: BTreeSet<(Id, PathBuf)>,
     sightings: sharing::Sightings,
     watches: inotify::Watches,
-    /// The inode that was last generated for each name that only programs see.
+    /// The inode that was last generated for each name whose contents vary, as those in `/proc` do.
     views: BTreeMap<(Id, Slot), Ino>,
 }
 
@@ -145,6 +147,7 @@ impl FileSystem {
         };
         let lower = Some(Lower::Host("/".into()));
         let root = Directory { lower, is_root: true, ..Directory::default() };
+        // The first inode is `ROOT`.
         fs.allocate(Body::Directory(root), Mount::Overlay, 0o755, LONG_AGO);
         fs.mount_points = fs.mount(ROOT, "tribunal", Mount::Overlay, 0o755);
         fs.mark_original(fs.mount_points);
@@ -169,7 +172,9 @@ impl FileSystem {
 
     /// Gives a new process its parent's settings and maps.
     pub(crate) fn fork(&mut self, parent: Pid, child: Pid) {
-        self.settings.extend(self.settings.get(&parent).map(|settings| (child, *settings)));
+        if let Some(&settings) = self.settings.get(&parent) {
+            self.settings.insert(child, settings);
+        }
         self.maps.fork(parent, child);
     }
 
@@ -202,6 +207,7 @@ impl FileSystem {
         inode
     }
 
+    /// Adds an inode with the given inode number.
     fn push(&mut self, body: Body, mount: Mount, number: u64, mode: u32, now: Timespec) -> Ino {
         self.inodes.push(Inode {
             body,
@@ -230,6 +236,20 @@ impl FileSystem {
         let inode = self.allocate(Body::Directory(Directory::default()), mount, mode, LONG_AGO);
         self.set_entry(&Slot { directory, name: name.into() }, Some(inode));
         inode
+    }
+
+    /// Mounts an empty disk under its machine's name, and returns its root.
+    fn mount_disk(&mut self, machine: Id, name: &str) -> Ino {
+        let mut name = name.replace(['/', '\0'], "_");
+        let is_taken = matches!(name.as_str(), "" | "." | "..")
+            || self.entry(self.mount_points, name.as_bytes()) != Ok(None);
+        if is_taken {
+            name = format!("{name:.60}~{}", machine.0);
+        }
+
+        let root = self.mount(self.mount_points, &name, Mount::Disk(machine), 0o755);
+        self.disks.insert(machine, Disk::new(root));
+        root
     }
 
     /// Sets or removes a directory entry, and returns the inode that the entry referred to before.
@@ -291,19 +311,10 @@ impl Kernel {
     /// Gives a machine an empty disk, and returns its mount point.
     pub(crate) fn add_disk(&mut self, machine: Id) -> PathBuf {
         let fs = &mut self.fs;
-        let root = fs.disks.get(&machine).map(|disk| disk.root).unwrap_or_else(|| {
-            let mut name = self.machines[machine.0].name.replace(['/', '\0'], "_");
-            let taken = |fs: &mut FileSystem, name: &str| {
-                matches!(name, "" | "." | "..")
-                    || fs.entry(fs.mount_points, name.as_bytes()) != Ok(None)
-            };
-            if taken(fs, &name) {
-                name = format!("{name:.60}~{}", machine.0);
-            }
-            let root = fs.mount(fs.mount_points, &name, Mount::Disk(machine), 0o755);
-            fs.disks.insert(machine, Disk::new(root));
-            root
-        });
+        let root = match fs.disk_root(machine) {
+            Some(root) => root,
+            None => fs.mount_disk(machine, &self.machines[machine.0].name),
+        };
         OsString::from_vec(fs.path(root)).into()
     }
 

@@ -3,6 +3,10 @@
 //! A machine's schedule either *lists* its preemptions, as that of a shrunk case does, or has them
 //! drawn at random, before or after a call. A machine under *load* also gets long ones. A thread's
 //! *rivals* are the other threads of its process.
+//!
+//! Every call is offered twice, with `after` set to [`BEFORE`] and to [`AFTER`]. A draw depends
+//! only on the thread and the number of its call, so both offers see the same random numbers, and
+//! agree on the side that gets the preemption.
 
 use super::{Scheduler, Status, TIME_SLICE, Thread};
 use crate::descriptor::Kind;
@@ -19,11 +23,15 @@ use node::Rng;
 use std::time::Duration;
 use world::parts::nanos;
 
+/// The values of an `after` argument: the side of a call or a site on which a thread stands.
+pub(crate) const BEFORE: bool = false;
+pub(crate) const AFTER: bool = true;
+
 /// The delays of a random preemption, in microseconds. With 0, the thread only yields.
 const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
-/// Those on a slow machine, which outlast a short sleep or a request.
+/// The delays on a slow machine, which outlast a short sleep or a request.
 const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
-/// Those of a thread that has just woken another, which then needs time to get ahead.
+/// The delays of a thread that has just woken another, which then needs time to get ahead.
 const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
 /// The rates at which such a thread is preempted. Some interleavings need that several times in a
 /// row, so each process draws one rate, and uses it for all its wakes.
@@ -67,6 +75,7 @@ impl Kernel {
 
         match due {
             Some(preemption) => self.suspend(id, preemption),
+            // The time slice has ended. Unlike a preemption, that does not put off a crash.
             None if after && self.scheduler.threads[id].slice >= TIME_SLICE => {
                 self.yield_thread(id);
                 self.scheduler.threads[id].interrupted = false;
@@ -90,6 +99,7 @@ impl Kernel {
             0 => self.yield_thread(id),
             delay => self.block(id, &[], Some(self.now.saturating_add(delay))),
         }
+        // Only closures share locks with other machines, so a program's thread can stop anywhere.
         self.scheduler.threads[id].interrupted = self.programs.find(id).is_none();
 
         // The thread that the preemption names moves to the front of the queue.
@@ -111,11 +121,15 @@ impl Kernel {
 
         // A closure's allocations must not depend on whether its run is traced.
         let names_target = is_at_call && (is_listed || is_traced_program);
-        let target = names_target.then(|| self.name_target(id)).flatten();
+        let target = if names_target { self.name_target(id) } else { None };
 
+        // Where no file or socket tells the reader the place, the stack has to.
         let lacks_name = !is_at_call || (is_listed && call.is_some() && target.is_none());
-        let task = self.programs.find(id).filter(|_| is_traced_program && lacks_name);
-        let stack = task.and_then(|task| task.real.capture(&task.registers.0));
+        let stack = if is_traced_program && lacks_name {
+            self.programs.find(id).and_then(|task| task.real.capture(&task.registers.0))
+        } else {
+            None
+        };
         self.scheduler.preempted.push(Preempted { machine, preemption, call, target, stack });
     }
 
@@ -190,7 +204,7 @@ impl Kernel {
         self.preemption(id, Point::Call(self.last_call_number(id)), after, delay)
     }
 
-    /// Iterates over the other threads of a thread's process.
+    /// Iterates over a thread's rivals. `spares_first` omits thread 0, which runs a test's harness.
     pub(super) fn rivals(&self, id: ThreadId, spares_first: bool) -> impl Iterator<Item = &Thread> {
         let pid = self.pid_of(id);
         let others = self.threads_on(self.scheduler.threads[id].machine);
@@ -199,7 +213,7 @@ impl Kernel {
         threads.filter(move |rival| !(spares_first && rival.ordinal == 0))
     }
 
-    /// Returns whether one of those can run if a thread is preempted for this long.
+    /// Returns whether a rival can run if a thread is preempted for this long.
     pub(super) fn has_rival(&self, id: ThreadId, spares_first: bool, delay: Duration) -> bool {
         let end = self.now.saturating_add(nanos(delay));
         self.rivals(id, spares_first).any(|rival| {
@@ -221,7 +235,8 @@ impl Kernel {
         }
 
         let earlier = &mut self.scheduler.long_preemptions;
-        let delay = load.delay(call, machine.threads < 2, earlier, &mut rng)?;
+        let is_alone = machine.threads < 2;
+        let delay = load.delay(call, is_alone, earlier, &mut rng)?;
         earlier.push(delay);
         Some(self.at_last_call(id, after, delay))
     }
@@ -231,6 +246,7 @@ impl Kernel {
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];
         let Schedule { one_in, is_slow, .. } = &machine.schedule;
+        // A paused machine's thread runs only to release its locks.
         if machine.paused {
             return None;
         }
@@ -260,6 +276,7 @@ impl Kernel {
             _ => (rng.below(u64::from(*one_in)) == 0 && (rng.below(2) == 0) == after, DELAYS_US),
         };
 
+        // A slow machine lengthens the usual delays, but not those after a wake.
         let delays = if *is_slow && delays == DELAYS_US { SLOW_DELAYS_US } else { delays };
         let delay = Duration::from_micros(delays[rng.below(delays.len() as u64) as usize]);
         chosen.then(|| self.at_last_call(id, after, delay))

@@ -1,9 +1,13 @@
 //! Preempts a thread before or after a breakpoint's site, where its machine's schedule says so.
 //!
+//! A *site* is an instruction that uses an atomic or a lock. The schedule either lists its
+//! preemptions, or has a [`Picker`] that draws them. A thread's *rivals* are the other threads of
+//! its process.
+//!
 //! A program and a closure both take these steps: `reach_site`, `preempt_before_site` until that
 //! returns `false`, `pass_site`, the instruction, and `stop_at_site` if a preemption is due then.
 
-use super::{Status, Thread};
+use super::{AFTER, BEFORE, Status, Thread};
 use crate::breakpoints::{Arrival, Picker};
 use crate::id::ThreadId;
 use crate::machine::{Point, Preemption};
@@ -15,7 +19,7 @@ use world::parts::nanos;
 /// The most random preemptions at a machine's sites in a run. A correct test may have timeouts.
 const MAX_STOPS: u32 = 100;
 
-/// A thread that wakes within this time counts as a rival. No preemption of a plan is longer.
+/// A thread that wakes within this time counts as a rival. A systematic search holds none longer.
 const RIVAL_WITHIN: Duration = Duration::from_millis(1);
 
 impl Kernel {
@@ -36,9 +40,13 @@ impl Kernel {
         machine.watched.spent += 1;
 
         let is_spared = breakpoints.spares_first && thread.ordinal == 0;
-        let Some(hit) = hit.filter(|_| !is_spared) else { return };
+        let Some(hit) = hit else { return };
+        if is_spared {
+            return;
+        }
         machine.watched.arrive(&mut thread.trail, hit);
 
+        // A thread that has yielded since its last site probably waits for another, which must run.
         let has_called = std::mem::replace(&mut thread.trail.calls, thread.calls) != thread.calls;
         if has_called && thread.last_call == Some(libc::SYS_sched_yield) {
             machine.watched.priorities.yield_to_all(thread.ordinal);
@@ -47,7 +55,7 @@ impl Kernel {
 
     /// Preempts a thread that stands before a site, if that is due. Returns whether it was.
     pub(crate) fn preempt_before_site(&mut self, id: ThreadId) -> bool {
-        let Some(preemption) = self.due_at_site(id, false) else { return false };
+        let Some(preemption) = self.due_at_site(id, BEFORE) else { return false };
         if let Some(arrival) = &mut self.scheduler.threads[id].trail.arrival {
             arrival.stops += 1;
         }
@@ -57,7 +65,7 @@ impl Kernel {
 
     /// Notes that a thread goes through its site. Returns the preemption that is due after it.
     pub(crate) fn pass_site(&mut self, id: ThreadId) -> Option<Preemption> {
-        let due = self.due_at_site(id, true);
+        let due = self.due_at_site(id, AFTER);
         let arrival = self.scheduler.threads[id].trail.arrival.take()?;
 
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
@@ -79,7 +87,10 @@ impl Kernel {
         let thread = &self.scheduler.threads[id];
         let machine = &self.machines[thread.machine.0];
         // A paused machine's thread runs only to release its locks.
-        let arrival = thread.trail.arrival.clone().filter(|_| !machine.paused)?;
+        if machine.paused {
+            return None;
+        }
+        let arrival = thread.trail.arrival.clone()?;
 
         let is_here = |listed: &&Preemption| {
             matches!(&listed.point, Point::Site(place) if *place == arrival.place)
@@ -92,7 +103,10 @@ impl Kernel {
         }
 
         let breakpoints = machine.schedule.breakpoints?;
-        let picker = breakpoints.picker.filter(|_| machine.watched.stops < MAX_STOPS)?;
+        let picker = breakpoints.picker?;
+        if machine.watched.stops >= MAX_STOPS {
+            return None;
+        }
         self.pick_at_site(id, picker, arrival, after, breakpoints.spares_first)
     }
 
@@ -110,13 +124,14 @@ impl Kernel {
         let is_first_look = after || stops == 0;
         let watched = &mut self.machines[machine.0].watched;
 
-        let hold = picker.hold(step, after, self.now < watched.held_until);
-        if let Some(delay) = hold.filter(|_| is_first_look) {
+        let holds_another = self.now < watched.held_until;
+        if is_first_look && let Some(delay) = picker.hold(step, after, holds_another) {
             watched.held_until = self.now.saturating_add(nanos(delay));
             return Some(self.preemption(id, Point::Site(place), after, delay));
         }
 
-        match picker.drop_at(step, after).filter(|_| is_first_look) {
+        let lowered = if is_first_look { picker.drop_at(step, after) } else { None };
+        match lowered {
             Some(priority) => watched.priorities.lower(ordinal, priority),
             // No rival has woken since the look before the site.
             None if after => return None,

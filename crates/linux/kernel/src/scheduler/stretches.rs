@@ -1,8 +1,12 @@
 //! Preempts a thread between two instructions, where its machine's schedule says so.
 //!
-//! In a program that is sound anywhere, because its process has no state of the simulation. For
-//! closures, `host::steps` chooses the safe places. A thread that waits for the stopped one makes a
-//! system call or is found to spin, unless it counts its iterations.
+//! A *stretch* is what a thread executes between two system calls, and a *stop* is a preemption
+//! within it. The stops are drawn by [`stepping`], or listed by the schedule of a shrunk case.
+//!
+//! A program can stop at any instruction, because its process has no state of the simulation. For
+//! closures, `host::steps` chooses the safe places. The stopped thread gets to run again even if
+//! another waits for it: that one makes a system call or is found to spin. The exception is a loop
+//! that counts its iterations, which makes the verdict unknown.
 
 use crate::id::ThreadId;
 use crate::machine::Point;
@@ -65,6 +69,7 @@ impl Kernel {
 
         let scheduled = &self.scheduler.threads[thread];
         let machine = &self.machines[scheduled.machine.0];
+        // A stop at an atomic is identified by its number among the atomics, and others by steps.
         let is_stop = |listed: Instruction| {
             listed.atomic == stop.atomic && (stop.atomic.is_some() || listed.steps == stop.steps)
         };
@@ -96,6 +101,7 @@ impl Kernel {
         let key = mix(machine.key(self.config.seed), stepping.seed.into());
         let mut rng = Rng::at(key, [scheduled.ordinal.into(), scheduled.calls.into()]);
 
+        // Single steps are slow, so only some stretches get any, and only if a rival could run.
         let is_stepped = machine.stepped.steps_left(stepping) > 0
             && !(stepping.only_workers && scheduled.children > 0)
             && !(stepping.spares_first && scheduled.ordinal == 0)

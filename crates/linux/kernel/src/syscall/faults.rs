@@ -3,6 +3,10 @@
 //! A handler announces its call with [`Call::enter`], which counts the call against each armed
 //! trigger. When a trigger's count is reached, it either makes the call fail, or stops the calling
 //! thread until the harness has injected a fault.
+//!
+//! A call that changes a disk, sends or listens is also an [`Effect`], which has a label such as
+//! `sync wal/#`. A [`Cue`] is like a trigger, but counts the effects with one label, and so still
+//! finds its call after the program has changed.
 
 use super::Call;
 use crate::errno::{Stop, SysResult, fail};
@@ -32,10 +36,13 @@ pub(super) fn attempt_with(
     number: i64,
     handler: impl FnOnce(&mut Call<'_>) -> SysResult,
 ) -> SysResult {
+    // A thread that was stopped after its call must not make that call again.
     let earlier = call.progress.faults.result.take();
     let result = earlier.unwrap_or_else(|| handler(call));
     let result = call.apply_assumptions(number, result);
     call.kernel.add_crash_point();
+
+    // The call has ended, so its remaining stops are due. The next attempt returns the result.
     if !call.progress.faults.stops.is_empty() && matches!(result, Ok(_) | Err(Stop::Error(_))) {
         call.progress.faults.result = Some(result);
         return call.stop_at(&[Edge::During, Edge::After]).map(|()| 0);
@@ -75,24 +82,12 @@ impl Call<'_> {
         kind: Syscall,
         label: impl FnOnce(&mut Self) -> Label,
     ) -> SysResult<()> {
-        let faults = &mut self.progress.faults;
-        if faults.entered.replace(kind) != Some(kind) {
-            faults.error = None;
+        if self.progress.faults.entered.replace(kind) != Some(kind) {
+            self.progress.faults.error = None;
             if self.kernel.watch.machine == Some(self.here) {
                 self.kernel.watch.history.calls.push(kind);
             }
-            self.kernel.triggers.armed.retain_mut(|(machine, trigger)| {
-                if *machine != self.here || !trigger.calls.contains(&kind) {
-                    return true;
-                }
-                trigger.nth = trigger.nth.saturating_sub(1);
-                match trigger.action {
-                    _ if trigger.nth > 0 => return true,
-                    Action::Stop(edge, number) => faults.stops.push((edge, number)),
-                    Action::Fail(error) => faults.error = Some(error),
-                }
-                false
-            });
+            self.count_triggers(kind);
             self.start_error(kind);
             if Syscall::EFFECTS.contains(&kind) {
                 self.note_effect(label)?;
@@ -101,9 +96,26 @@ impl Call<'_> {
         self.stop_at(&[Edge::Before])
     }
 
-    /// Logs an effect, and counts it against the cues.
+    /// Counts the call against the armed triggers, and takes the actions of those that are due.
+    fn count_triggers(&mut self, kind: Syscall) {
+        let due = self.kernel.triggers.armed.extract_if(.., |(machine, trigger)| {
+            let counts = *machine == self.here && trigger.calls.contains(&kind);
+            trigger.nth = trigger.nth.saturating_sub(counts.into());
+            counts && trigger.nth == 0
+        });
+        for (_, trigger) in due {
+            match trigger.action {
+                Action::Stop(edge, number) => self.progress.faults.stops.push((edge, number)),
+                Action::Fail(error) => self.progress.faults.error = Some(error),
+            }
+        }
+    }
+
+    /// Logs an effect, and counts it against the cues. Blocks if one of those holds the thread.
     pub(super) fn note_effect(&mut self, label: impl FnOnce(&mut Self) -> Label) -> SysResult<()> {
-        (self.kernel.triggers.at_send, self.kernel.triggers.after_send) = (None, None);
+        // A cue's response applies only to the call for which it has fired.
+        self.kernel.triggers.at_send = None;
+        self.kernel.triggers.after_send = None;
         if !self.kernel.config.logs_effects || self.here == Id::TEST {
             return Ok(());
         }
@@ -130,7 +142,8 @@ impl Call<'_> {
         if is_held { Err(Stop::Block) } else { Ok(()) }
     }
 
-    /// Carries out the cues that an effect is the last for. Returns whether they hold the thread.
+    /// Counts an effect against the cues, and carries out those that are due. Returns whether one
+    /// of them holds the thread.
     fn count_cues(&mut self, label: &str) -> bool {
         let kernel = &mut *self.kernel;
         let mut hold = None;
@@ -154,7 +167,11 @@ impl Call<'_> {
                 }
             }
         }
-        hold.inspect(|delay| kernel.hold(self.thread, *delay, label)).is_some()
+
+        if let Some(delay) = hold {
+            kernel.hold(self.thread, delay, label);
+        }
+        hold.is_some()
     }
 
     /// Describes a file for the label of an effect.
@@ -192,9 +209,10 @@ impl Call<'_> {
     /// If this call was given a lasting error, makes the disk's later calls fail too. If it was
     /// given no error but an earlier lasting `EIO` is still in effect, gives it `EIO`.
     fn start_error(&mut self, kind: Syscall) {
-        let Some(disk) = self.kernel.fs.faults(self.here).filter(|_| kind != Syscall::Send) else {
+        if kind == Syscall::Send {
             return;
-        };
+        }
+        let Some(disk) = self.kernel.fs.faults(self.here) else { return };
         match self.progress.faults.error {
             Some(IoError::LastingEio) => disk.failing_calls = LASTING_CALLS,
             Some(IoError::LastingEnospc) => disk.failing_writes = LASTING_CALLS,
@@ -217,14 +235,16 @@ impl Call<'_> {
     }
 
     fn report_error_with(&mut self, kind: Syscall, inode: Ino, detail: &str) {
-        let (Some(error), kernel) = (self.progress.faults.error, &mut *self.kernel) else { return };
+        let Some(error) = self.progress.faults.error else { return };
+        let kernel = &mut *self.kernel;
         if let Some(disk) = kernel.fs.faults(self.here) {
             disk.returned_error = true;
         }
+
         let is_name = matches!(kind, Syscall::Create | Syscall::Rename | Syscall::Unlink);
-        let (relation, name) = (if is_name { "in" } else { "of" }, kernel.fs.describe(inode));
-        let (text, mark) =
-            (format!("{kind} {relation} {name} {error}{detail}"), kernel.fs.next_mark());
+        let relation = if is_name { "in" } else { "of" };
+        let text = format!("{kind} {relation} {} {error}{detail}", kernel.fs.describe(inode));
+        let mark = kernel.fs.next_mark();
         if kernel.watch.machine == Some(self.here) {
             let history = &mut kernel.watch.history;
             history.error.get_or_insert((text.clone(), mark.0, history.points.len()));

@@ -1,4 +1,7 @@
-//! `fcntl`. The table in `flags` has the decision for each command.
+//! Handles `fcntl`.
+//!
+//! The table in `flags` says which commands exist, and why the others fail. This file has the
+//! commands on descriptors, owners and pipes. `files` has those on locks, seals and write hints.
 
 use super::flags::*;
 use super::{Call, files};
@@ -11,19 +14,24 @@ use libc::{EBADF, EINVAL, O_ASYNC, O_DIRECT};
 
 pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize) -> SysResult {
     let descriptors = &mut call.kernel.descriptors;
-    let (id, value) = (descriptors.resolve(fd)?, argument as i32);
+    let id = descriptors.resolve(fd)?;
+    let value = argument as i32;
     let file = descriptors.file(id)?;
+
+    // A descriptor with `O_PATH` can only be duplicated, and asked about its flags.
     let is_path = file.flags & libc::O_PATH != 0;
     if is_path && !matches!(command, F_DUPFD..=F_GETFL | F_DUPFD_CLOEXEC) {
         return fail(EBADF);
     }
     FCNTL.decide(command)?;
+
     match (command, &file.kind) {
         (F_DUPFD | F_DUPFD_CLOEXEC, _) => return duplicate(call, id, value, command != F_DUPFD),
         (F_GETFD, _) => return Ok(usize::from(*descriptors.cloexec(fd)?)),
         (F_SETFD, _) => *descriptors.cloexec(fd)? = value & libc::FD_CLOEXEC != 0,
         (F_GETFL, _) => return Ok(file.flags as usize),
         (F_SETFL, _) => set_status(call, fd, id, value)?,
+        // A group is a negative id here, and in `F_SETOWN`.
         (F_GETOWN, _) if file.owner.kind == Recipient::GROUP => return Ok(-file.owner.id as usize),
         (F_GETOWN, _) => return Ok(file.owner.id as usize),
         (F_GETOWN_EX, _) => call.memory.put(Addr(argument), &file.owner)?,
@@ -40,7 +48,7 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize)
         }
         (F_GETPIPE_SZ | F_SETPIPE_SZ, _) => return fail(EBADF),
         (F_GETLEASE, _) => return Ok(libc::F_UNLCK as usize),
-        // The sign bit is `DN_MULTISHOT`, and the others are events.
+        // A request without events cancels, and succeeds. The sign bit is the flag `DN_MULTISHOT`.
         (F_NOTIFY, _) if value & i32::MAX == 0 => {}
         (F_NOTIFY | F_SETSIG, _) => return fail(EINVAL),
         (F_GETLK..=F_SETLKW | F_OFD_GETLK..=F_OFD_SETLKW, _) => {
@@ -78,6 +86,7 @@ pub(super) fn set_status(call: &mut Call<'_>, fd: i32, id: FileId, new: i32) -> 
         _ if is_closure && new & signals != 0 => {
             return FCNTL.unsupported(F_SETFL, "with O_ASYNC outside `machine.run`");
         }
+        // `O_ASYNC` is being turned on, and its signals will name this descriptor.
         _ if new & !file.flags & signals != 0 => file.signalled_fd = fd,
         _ => {}
     }
@@ -90,6 +99,7 @@ fn set_owner(call: &mut Call<'_>, file: FileId, owner: Recipient) -> SysResult<(
         return fail(EINVAL);
     }
     let pid = call.pids().global(owner.id);
+    // An id that is no group's must be a process's. With 0, the file has no owner.
     if pid != 0 && call.kernel.group(call.here, pid).is_empty() {
         call.process_of(pid)?;
     }

@@ -20,13 +20,22 @@ pub(super) enum Decision {
     Fails(i32),
 }
 
-/// A call's name, and the value, name and decision of each of its flags.
-pub(super) struct Table(&'static str, &'static [(i32, &'static str, Decision)]);
+/// The flags or the commands of one system call.
+pub(super) struct Table {
+    call: &'static str,
+    rows: &'static [Row],
+}
+
+struct Row {
+    value: i32,
+    name: &'static str,
+    decision: Decision,
+}
 
 impl Table {
     /// Returns the decision for a value, or the error with which it fails.
     pub(super) fn decide(&self, value: i32) -> Result<Decision, Errno> {
-        match self.1.iter().find(|row| row.0 == value).map_or(Fails(EINVAL), |row| row.2) {
+        match self.find(value).map_or(Fails(EINVAL), |row| row.decision) {
             Fails(errno) => fail(errno),
             decision => Ok(decision),
         }
@@ -34,24 +43,32 @@ impl Table {
 
     /// Returns the bits of all flags whose decision satisfies a predicate.
     pub(super) fn bits(&self, predicate: impl Fn(Decision) -> bool) -> i32 {
-        self.1.iter().filter(|row| predicate(row.2)).fold(0, |bits, row| bits | row.0)
+        let rows = self.rows.iter().filter(|row| predicate(row.decision));
+        rows.fold(0, |bits, row| bits | row.value)
     }
 
     /// Reports a use of a value that is not modeled. `usage` says which, as in `on a socket`.
     pub(super) fn unsupported<T>(&self, value: i32, usage: &str) -> SysResult<T> {
-        let name = self.1.iter().find(|row| row.0 == value).map_or("?", |row| row.1);
-        unsupported(format!("{}({name}) {usage}", self.0))
+        let name = self.find(value).map_or("?", |row| row.name);
+        unsupported(format!("{}({name}) {usage}", self.call))
+    }
+
+    fn find(&self, value: i32) -> Option<&Row> {
+        self.rows.iter().find(|row| row.value == value)
     }
 }
 
+/// Defines a [`Table`] for each call. A row has a name, a value, a decision and its reason.
 macro_rules! tables {
     ($($table:ident $call:literal {
         $($name:ident $value:literal $decision:expr, $reason:literal;)*
     })*) => {$(
         $(#[doc = $reason] pub(super) const $name: i32 = $value;)*
         #[doc = concat!("The decisions for `", $call, "`.")]
-        pub(super) const $table: Table =
-            Table($call, &[$(($name, stringify!($name), $decision)),*]);
+        pub(super) const $table: Table = Table {
+            call: $call,
+            rows: &[$(Row { value: $name, name: stringify!($name), decision: $decision }),*],
+        };
     )*};
 }
 

@@ -21,6 +21,7 @@ mod sockets;
 mod special;
 mod table;
 mod time;
+mod timing;
 mod users;
 
 pub use assumptions::check_error_name;

@@ -129,7 +129,8 @@ pub(super) fn epoll_pwait2(
     wait_for_events(call, epoll, events, limit, read_timeout(call, timeout)?)
 }
 
-/// Keeps a busy closure from running for a moment after an event has woken it.
+/// Delays a closure once after an event has woken it, if its machine
+/// [is busy](crate::Schedule::is_busy). Further events can then arrive, and be seen together.
 fn put_off_if_busy(call: &mut Call<'_>) -> SysResult<()> {
     let is_due = call.progress.restarted
         && call.machine().schedule.is_busy
@@ -186,7 +187,9 @@ fn poll_array(call: &mut Call<'_>, array: Addr, count: u32, timeout: Option<u64>
     if u64::from(count) > call.limit(libc::RLIMIT_NOFILE) {
         return fail(libc::EINVAL);
     }
-    let (mut channels, mut ready) = (Vec::new(), 0);
+
+    let mut channels = Vec::new();
+    let mut ready = 0;
     for index in 0..count as usize {
         let address = array.offset(index * PollFd::SIZE);
         let mut entry: PollFd = call.memory.get(address)?;
@@ -237,6 +240,7 @@ pub(super) fn pselect6(
     Ok(ready)
 }
 
+/// Handles `select` and `pselect6`. `sets` has the bit sets for reading, writing and exceptions.
 fn select_sets(
     call: &mut Call<'_>,
     count: i32,
@@ -244,16 +248,22 @@ fn select_sets(
     timeout: Option<u64>,
 ) -> SysResult {
     const CONDITIONS: [Events; 3] = [IN | HUP | ERR, OUT | ERR, PRI];
-    let count = usize::try_from(count).or(fail::<_, Errno>(libc::EINVAL))?;
+    const WORD_BITS: usize = u64::BITS as usize;
+    let Ok(count) = usize::try_from(count) else { return fail(libc::EINVAL) };
     // Linux caps the count at the size of its descriptor table, so programs get away with a count
     // that is larger than their sets.
-    let count = count.min(call.kernel.descriptors.end().next_multiple_of(64));
-    let (mut channels, mut ready, mut results) = (Vec::new(), 0, Vec::new());
+    let count = count.min(call.kernel.descriptors.end().next_multiple_of(WORD_BITS));
+
+    let mut channels = Vec::new();
+    let mut ready = 0;
+    // The sets are overwritten only at the end, because a call that blocks reads them again.
+    let mut results = Vec::new();
     for (set, condition) in sets.into_iter().zip(CONDITIONS).filter(|(set, _)| !set.is_null()) {
-        for first in (0..count).step_by(64) {
+        for first in (0..count).step_by(WORD_BITS) {
             let address = set.offset(first / 8);
-            let (asked, mut word) = (call.memory.get::<u64>(address)?, 0_u64);
-            for bit in (0..(count - first).min(64)).filter(|bit| asked >> bit & 1 != 0) {
+            let asked = call.memory.get::<u64>(address)?;
+            let mut word = 0_u64;
+            for bit in (0..(count - first).min(WORD_BITS)).filter(|bit| asked >> bit & 1 != 0) {
                 if inspect(call, (first + bit) as i32, &mut channels)? & condition != 0 {
                     word |= 1 << bit;
                     ready += 1;
@@ -262,6 +272,7 @@ fn select_sets(
             results.push((address, word));
         }
     }
+
     wait(call, ready, &channels, timeout)?;
     for (address, word) in results {
         call.memory.put(address, &word)?;

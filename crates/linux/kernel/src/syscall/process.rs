@@ -11,6 +11,16 @@ use crate::signal::MAX_SIGNAL;
 
 const MEMORY: u64 = 8 << 30;
 
+// The arguments and results of `prctl`'s options, as in `linux/prctl.h` and `linux/seccomp.h`.
+const MCE_KILL_CLEAR: usize = 0;
+const MCE_KILL_SET: usize = 1;
+const MCE_KILL_DEFAULT: usize = 2;
+const SECCOMP_MODE_FILTER: usize = 2;
+const TSC_ENABLE: usize = 1;
+const TSC_SIGSEGV: usize = 2;
+const TIMING_STATISTICAL: usize = 0;
+const SECURE_KEEP_CAPS: u32 = 4;
+
 pub(super) fn exit(call: &mut Call<'_>, status: i32) -> SysResult {
     if call.here == Id::TEST {
         return unsupported("ending the process from the test's body");
@@ -54,16 +64,20 @@ pub(super) fn getrandom(call: &mut Call<'_>, buffer: Addr, len: usize, flags: u3
     if flags & !(SOURCES | libc::GRND_NONBLOCK) != 0 || flags & SOURCES == SOURCES {
         return fail(libc::EINVAL);
     }
-    let (seed, buffers) = (call.kernel.config.seed, Buffers::single(buffer, len));
+
+    const WORDS_PER_CHUNK: usize = 32;
+    let seed = call.kernel.config.seed;
+    let buffers = Buffers::single(buffer, len);
     let mut rng = call.machine().rng(seed, Purpose::Program);
-    for done in (0..buffers.len()).step_by(256) {
-        let words: [_; 32] = std::array::from_fn(|_| rng.bits().to_le_bytes());
+    for done in (0..buffers.len()).step_by(WORDS_PER_CHUNK * size_of::<u64>()) {
+        let words: [_; WORDS_PER_CHUNK] = std::array::from_fn(|_| rng.bits().to_le_bytes());
         buffers.scatter(call.memory, done, words.as_flattened())?;
     }
     Ok(buffers.len())
 }
 
 pub(super) fn sched_yield(call: &mut Call<'_>) -> SysResult {
+    // The first attempt gives up the processor, and the second returns.
     if std::mem::replace(&mut call.progress.restarted, true) {
         return Ok(0);
     }
@@ -82,9 +96,15 @@ plain! {
 pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     let now = call.kernel.now;
     let uptime = call.machine().monotonic(now) / SECOND;
-    let (total, free, default) = (MEMORY, MEMORY / 2, SystemInfo::default());
-    call.memory
-        .put(buffer, &SystemInfo { uptime, total, free, processes: 1, unit: 1, ..default })?;
+    let info = SystemInfo {
+        uptime,
+        total: MEMORY,
+        free: MEMORY / 2,
+        processes: 1,
+        unit: 1,
+        ..SystemInfo::default()
+    };
+    call.memory.put(buffer, &info)?;
     Ok(0)
 }
 
@@ -115,7 +135,9 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
     if PRCTL.decide(option)? == Decision::NoEffect {
         return Ok(0);
     }
-    // Linux has this option only since 6.4, and rustix cannot start without it here.
+
+    // rustix needs this option to start, and a host before Linux 6.4 lacks it. So a closure's call
+    // goes to the host only if its auxiliary vector cannot be read in another way.
     if option == PR_GET_AUXV
         && call.kernel.current().is_none()
         && let Ok(vector) = crate::os::files::auxiliary_vector()
@@ -126,22 +148,26 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
     if matches!(option, PR_SET_NAME | PR_GET_NAME) {
         return name_thread(call, option, Addr(argument));
     }
+
     let put = |call: &Call<'_>, value: i32| call.memory.put(Addr(argument), &value);
-    let (resources, attributes) =
-        (*call.resources(), &mut call.kernel.scheduler.threads[call.thread].attributes);
+    let resources = *call.resources();
+    let attributes = &mut call.kernel.scheduler.threads[call.thread].attributes;
     match (option, argument) {
         (PR_SET_VMA | PR_GET_AUXV, _) => return Err(Stop::Native),
         (PR_GET_TIMERSLACK, _) => return Ok(attributes.timer_slack),
+        // A slack of 0 asks for a reset, which in the cases of earlier releases has a fixed value.
         (PR_SET_TIMERSLACK, 0) if call.kernel.config.growing_slack => {
             attributes.timer_slack = DEFAULT_SLACK;
         }
         (PR_SET_TIMERSLACK, 0) => attributes.timer_slack = attributes.inherited_slack,
         (PR_SET_TIMERSLACK, _) => attributes.timer_slack = argument,
         (PR_MCE_KILL_GET, 0) => return Ok(attributes.memory_error_policy),
-        (PR_MCE_KILL, 0) => {
+        (PR_MCE_KILL, MCE_KILL_CLEAR) => {
             attributes.memory_error_policy = Attributes::default().memory_error_policy;
         }
-        (PR_MCE_KILL, 1) if extra <= 2 => attributes.memory_error_policy = extra,
+        (PR_MCE_KILL, MCE_KILL_SET) if extra <= MCE_KILL_DEFAULT => {
+            attributes.memory_error_policy = extra
+        }
         (PR_GET_PDEATHSIG, _) => put(call, resources.death_signal)?,
         (PR_SET_PDEATHSIG, _) if argument <= MAX_SIGNAL as usize => {
             call.resources().death_signal = argument as i32;
@@ -152,16 +178,18 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
         (PR_SET_DUMPABLE, 0 | 1) => call.resources().dumpable = argument == 1,
         (PR_GET_KEEPCAPS, _) => return Ok(resources.keeps_capabilities.into()),
         (PR_SET_KEEPCAPS, 0 | 1) => call.resources().keeps_capabilities = argument == 1,
-        (PR_GET_SECUREBITS, _) => return Ok(usize::from(resources.keeps_capabilities) << 4),
+        (PR_GET_SECUREBITS, _) => {
+            return Ok(usize::from(resources.keeps_capabilities) << SECURE_KEEP_CAPS);
+        }
         (PR_GET_THP_DISABLE, _) => return Ok(resources.no_huge_pages.into()),
         (PR_SET_THP_DISABLE, _) => call.resources().no_huge_pages = argument != 0,
         (PR_GET_NO_NEW_PRIVS, _) => return Ok(resources.no_new_privileges.into()),
         (PR_SET_NO_NEW_PRIVS, 1) => call.resources().no_new_privileges = true,
         (PR_GET_SECCOMP, _) => return Ok(resources.seccomp_mode.into()),
-        (PR_SET_SECCOMP, 2) => return seccomp::install(call, Addr(extra)),
-        (PR_GET_TSC, _) => put(call, 1)?,
-        (PR_SET_TSC, 1) | (PR_SET_TIMING, 0) => {}
-        (PR_SET_TSC, 2) => return PRCTL.unsupported(option, "with PR_TSC_SIGSEGV"),
+        (PR_SET_SECCOMP, SECCOMP_MODE_FILTER) => return seccomp::install(call, Addr(extra)),
+        (PR_GET_TSC, _) => put(call, TSC_ENABLE as i32)?,
+        (PR_SET_TSC, TSC_ENABLE) | (PR_SET_TIMING, TIMING_STATISTICAL) => {}
+        (PR_SET_TSC, TSC_SIGSEGV) => return PRCTL.unsupported(option, "with PR_TSC_SIGSEGV"),
         (PR_CAPBSET_READ | PR_CAPBSET_DROP | PR_SET_SECUREBITS | PR_CAP_AMBIENT, _) => {
             return users::prctl(call, option, argument, extra);
         }

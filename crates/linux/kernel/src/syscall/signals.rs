@@ -1,4 +1,7 @@
-//! Signal calls.
+//! The signal calls of closures, and the checks of arguments that those of programs share.
+//!
+//! A closure runs on threads of the test's own process, so it can signal only the calling thread.
+//! Anything else ends the simulation as unsupported. `program::signals` has the calls of programs.
 
 use super::program::interrupts;
 use super::{Call, process};
@@ -98,8 +101,14 @@ pub(super) fn kill(call: &mut Call<'_>, pid: i32, signal: i32) -> SysResult {
 }
 
 pub(super) fn tgkill(call: &mut Call<'_>, pid: i32, tid: i32, signal: i32) -> SysResult {
-    match call.kernel.find_thread(call.here, tid).filter(|_| pid == call.pid()) {
-        _ if pid <= 0 || tid <= 0 => fail(libc::EINVAL),
+    if pid <= 0 || tid <= 0 {
+        return fail(libc::EINVAL);
+    }
+    if pid != call.pid() {
+        return fail(libc::ESRCH);
+    }
+
+    match call.kernel.find_thread(call.here, tid) {
         None => fail(libc::ESRCH),
         Some(thread) if thread == call.thread || signal == 0 => send(call, signal, libc::SI_TKILL),
         Some(_) => unsupported("a signal to another thread (tgkill)"),
@@ -110,17 +119,18 @@ pub(super) fn tgkill(call: &mut Call<'_>, pid: i32, tid: i32, signal: i32) -> Sy
 pub(super) fn raise(call: &mut Call<'_>, signal: i32) -> SysResult {
     let Some(pid) = call.kernel.current() else { return send(call, signal, libc::SI_USER) };
     call.kernel.signal_thread(call.thread, call.kernel.sent_by(pid, signal));
-    call.kernel.programs.find(call.thread).map_or(Err(Stop::Exit), |_| Ok(0))
+    let has_survived = call.kernel.programs.find(call.thread).is_some();
+    if has_survived { Ok(0) } else { Err(Stop::Exit) }
 }
 
-/// Makes one attempt at a closure's call, with the effects on signals that `program::step` has for
-/// programs.
+/// Makes one attempt at a closure's call, with the effects on signals that `program::attempt` has
+/// for programs.
 pub(super) fn dispatch_for_closure(
     call: &mut Call<'_>,
     number: i64,
     registers: [usize; 6],
 ) -> SysResult {
-    let pending = call.kernel.signals.pending.iter().filter(|entry| entry.0 == call.thread);
+    let pending = call.kernel.signals.pending.iter().filter(|(thread, ..)| *thread == call.thread);
     let pending = pending.fold(0, |set, (_, signal, _)| set | bit(*signal));
     if pending != 0
         && let Some(mask) = interrupts::temporary_mask(call.memory, number, registers)?
@@ -128,6 +138,7 @@ pub(super) fn dispatch_for_closure(
     {
         return unsupported(format!("{} that unblocks a pending signal", super::name(number)));
     }
+
     let result = super::table::dispatch(call, number, registers);
     if matches!(result, Err(Stop::Error(Errno(libc::EPIPE))))
         && interrupts::raises_sigpipe(number, registers)
@@ -151,10 +162,13 @@ fn send(call: &mut Call<'_>, signal: i32, code: i32) -> SysResult {
             unsupported("a process that stops itself")
         }
         (libc::SIG_DFL, _) if blocked => unsupported("a blocked signal without a handler"),
+        // This is the status that a shell reports for a process that a signal has killed.
         (libc::SIG_DFL, _) => process::exit(call, 128 + signal),
         _ => {
+            // Only a real-time signal can be pending more than once.
+            let mut pending = signals.pending.iter();
             let merges =
-                signals.pending.iter().any(|entry| (entry.0, entry.1) == (call.thread, signal));
+                pending.any(|&(thread, other, _)| thread == call.thread && other == signal);
             if signal >= FIRST_REAL_TIME || !merges {
                 signals.pending.push((call.thread, signal, code));
             }

@@ -1,4 +1,7 @@
 //! The table of system calls. `declined` decides those that are not listed here.
+//!
+//! A call comes from a *closure*, which runs in the test's own process, or from a *program*, which
+//! has a process of its own. Only a program can fork, execute, or wait for signals.
 
 use super::users::{GROUPS, USERS};
 use super::*;
@@ -36,6 +39,8 @@ pub(super) mod numbers {
 
 /// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has. If an entry has a
 /// second handler after `|`, separate programs use that one, and closures use the first.
+///
+/// The `cfg_attr` is never active. It only mentions `$legacy`, which an optional part must do.
 macro_rules! table {
     ($($(#[$legacy:ident])? $number:ident => $handler:path $(| $program:path)?,)*) => {
         /// Makes one attempt at a system call.

@@ -1,19 +1,13 @@
-//! Clocks and sleeps, and the virtual time that calls take.
+//! The calls on clocks, and the sleeps. `timing` has the virtual time that other calls take.
 
 use super::Call;
 use crate::clock::Clock;
 use crate::errno::{SysResult, fail, unsupported};
-use crate::id::{Id, ThreadId};
+use crate::id::ThreadId;
 use crate::memory::{Addr, Timespec, Timeval};
-use crate::scheduler::CALL_TIME;
 use crate::state::Kernel;
 use std::ops::Range;
 
-/// The number of times in a row that a thread can read the wall clock before its reads start to
-/// take virtual time.
-const FREE_WALL_READS: u32 = 1000;
-/// The virtual time that reading the time-stamp counter takes, in nanoseconds.
-const TSC_TIME: u64 = 10;
 /// The lengths of the sleeps that get timer slack, in nanoseconds. It would add at most 5 % to a
 /// longer one, which therefore keeps its round time.
 const SHORT_SLEEPS: Range<u64> = 1..1_000_000;
@@ -21,120 +15,11 @@ const SHORT_SLEEPS: Range<u64> = 1..1_000_000;
 /// multiples of their thread's timer slack. The last factor repeats.
 const GROWING_SLACK: [u64; 3] = [1, 4, 16];
 
-fn is_wall(clock: i32) -> bool {
+pub(super) fn is_wall(clock: i32) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
 }
 
 impl Kernel {
-    /// Advances virtual time for a thread's system call, and returns whether the thread may be
-    /// preempted at that call.
-    ///
-    /// Calls that a logger makes take no time, so that the log level cannot change a run. Calls
-    /// that `malloc` makes take none either, because it holds a lock that the simulated kernel
-    /// needs too.
-    pub(crate) fn begin_call(
-        &mut self,
-        thread: ThreadId,
-        number: i64,
-        registers: [usize; 6],
-    ) -> bool {
-        let first = registers[0] as i32;
-        let reads_wall = match number {
-            _ if self.scheduler.threads[thread].shielded => return false,
-            libc::SYS_write | libc::SYS_writev | libc::SYS_ioctl
-                if self.descriptors.is_stream(first) =>
-            {
-                return false;
-            }
-            libc::SYS_brk
-            | libc::SYS_mmap
-            | libc::SYS_munmap
-            | libc::SYS_mremap
-            | libc::SYS_mprotect
-            | libc::SYS_madvise
-            | libc::SYS_getrandom
-            | libc::SYS_getpid
-            | libc::SYS_gettid
-            | libc::SYS_sigaltstack => return false,
-            libc::SYS_clock_gettime => is_wall(first),
-            #[cfg(target_arch = "x86_64")]
-            libc::SYS_time => true,
-            number => number == libc::SYS_gettimeofday,
-        };
-        if reads_wall {
-            // Only a thread that spins on the clock exceeds `FREE_WALL_READS`.
-            let (at, reads) = &mut self.scheduler.threads[thread].wall_reads;
-            *reads = if *at == self.now { reads.saturating_add(1) } else { 0 };
-            if *reads <= FREE_WALL_READS {
-                *at = self.now;
-                return false;
-            }
-        }
-        let idle = reads_wall
-            || matches!(
-                number,
-                libc::SYS_clock_gettime
-                    | libc::SYS_sched_yield
-                    | libc::SYS_getrusage
-                    | libc::SYS_times
-            );
-        if !matches!(number, libc::SYS_nanosleep | libc::SYS_clock_nanosleep) {
-            self.scheduler.threads[thread].short_sleeps = 0;
-        }
-        self.scheduler.threads[thread].last_call = Some(number);
-        self.scheduler.threads[thread].last_target = super::describe::target(number, registers);
-        self.charge(thread, idle);
-        if idle && number != libc::SYS_sched_yield {
-            self.hasten_call(thread);
-        }
-        if reads_wall {
-            self.scheduler.threads[thread].wall_reads.0 = self.now;
-        }
-        true
-    }
-
-    /// Returns the most nanoseconds that may pass between two traps of a program's thread that
-    /// only reads clocks. That is a small part of its loop so far, and less while others work.
-    ///
-    /// This ignores the timers, because those of the harness differ in a run from a snapshot.
-    fn stride(&self, id: ThreadId) -> u64 {
-        const MAX_STRIDE: u64 = 1_000_000;
-        if self.config.is_old_case || self.programs.find(id).is_none() {
-            return 0;
-        }
-        let (thread, quiet) = (&self.scheduler.threads[id], self.now - self.scheduler.last_work);
-        ((thread.cpu - thread.cpu_at_work) / 32).min(quiet / 2).min(MAX_STRIDE)
-    }
-
-    /// Returns how long each of a thread's reads through the vDSO takes, and how many need no trap.
-    /// Mostly the number grows, because long reads would stretch a loop that counts its iterations.
-    pub(crate) fn vdso_pace(&mut self, thread: ThreadId) -> (u64, u32) {
-        const MICROSECOND: u64 = 1000;
-        const MIN_READS: u64 = 256;
-        const LOOP_READ_TIME: u64 = 250;
-        let (stride, usual) =
-            (self.stride(thread), self.programs.process(self.pid_of(thread)).read_time);
-        // With costly calls, two reads must not show the same microsecond either.
-        let usual = if self.config.call_time.is_some() { usual.max(MICROSECOND) } else { usual };
-        let time = (stride / MIN_READS).min(LOOP_READ_TIME).max(usual);
-        (time, (stride / time).max(MIN_READS) as u32)
-    }
-
-    /// Lengthens a call in a loop that only reads clocks.
-    pub(crate) fn hasten_call(&mut self, thread: ThreadId) {
-        self.charge_extra(thread, (self.stride(thread) / 10).saturating_sub(CALL_TIME));
-    }
-
-    /// Lengthens an `rdtsc` in such a loop. Returns whether the thread has yielded.
-    pub(crate) fn hasten_tsc(&mut self, thread: ThreadId) -> bool {
-        let yields =
-            self.charge_extra(thread, (self.stride(thread) / 100).saturating_sub(TSC_TIME));
-        if yields {
-            self.yield_thread(thread);
-        }
-        yields
-    }
-
     /// Returns how many nanoseconds late a thread's relative sleep ends.
     ///
     /// On Linux, a sleep ends late by up to its thread's timer slack, 50 µs by default. A longer
@@ -156,23 +41,17 @@ impl Kernel {
         thread.short_sleeps += 1;
         slack.saturating_mul(factor)
     }
-
-    /// Reads a thread's time-stamp counter, which runs at 1 GHz.
-    pub(crate) fn read_tsc(&mut self, thread: ThreadId) -> u64 {
-        let machine = self.scheduler.threads[thread].machine;
-        self.now += TSC_TIME;
-        self.use_cpu(thread, TSC_TIME);
-        self.uses.clock |= machine != Id::TEST;
-        self.machines[machine.0].monotonic(self.now)
-    }
 }
 
 /// Returns the clock with this id.
 pub(super) fn find_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
-    /// A negative id holds the complement of a process or thread id, above these bits.
-    const KIND: i32 = 3;
-    const PER_THREAD: i32 = 4;
-    let clock = match (id, !(id >> 3)) {
+    // The id of a CPU clock is negative. Its lowest bits are these, and the others hold the
+    // complement of a process or thread id, where 0 stands for the caller.
+    const KIND: i32 = 0b011;
+    const PER_THREAD: i32 = 0b100;
+    let owner = !(id >> 3);
+
+    let clock = match (id, owner) {
         _ if is_wall(id) => Some(Clock::Wall),
         (
             libc::CLOCK_MONOTONIC
@@ -259,6 +138,7 @@ pub(super) fn clock_nanosleep(
     match clock {
         Clock::ThreadCpu(thread) if thread == call.thread => fail(libc::EINVAL),
         Clock::ThreadCpu(_) | Clock::ProcessCpu(_) => unsupported("clock_nanosleep on a CPU clock"),
+        // Only a wait for an absolute time follows the jumps of the wall clock.
         _ if flags & libc::TIMER_ABSTIME != 0 => call.block_until(&[], clock == Clock::Wall, time),
         _ => {
             let time = time.saturating_add(call.kernel.delay_sleep(call.thread, time));

@@ -12,6 +12,7 @@ use node::Rng;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
+/// The entries that are the same on every machine, each with its contents.
 const FIXED: [(&str, &str); 39] = [
     ("/proc/cmdline", "root=/dev/vda\n"),
     ("/proc/diskstats", " 254       0 vda 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n"),
@@ -93,6 +94,7 @@ pub(super) fn names_in(directory: &str) -> BTreeSet<&'static str> {
         .collect()
 }
 
+/// Returns a file with a random UUID of version 4.
 fn uuid(mut rng: Rng) -> Node {
     let hex = format!("{:016x}{:016x}", rng.bits(), rng.bits());
     text(format!(
@@ -118,15 +120,33 @@ fn hex_address(address: Option<SocketAddr>, is_v6: bool) -> String {
     format!("{}:{:04X}", digits.collect::<String>(), address.map_or(0, |address| address.port()))
 }
 
+/// A row of the mount table.
+struct MountRow {
+    /// The major and the minor number.
+    device: String,
+    source: &'static str,
+    /// The type of the file system.
+    kind: &'static str,
+    path: String,
+}
+
+/// Escapes a path for the mount table, whose columns are separated by spaces.
+fn escape_spaces(path: &str) -> String {
+    path.replace(' ', "\\040")
+}
+
 impl Kernel {
+    /// Generates the file or the directory at an absolute path, if it exists.
     pub(super) fn machine_entry(&mut self, here: Id, path: &str) -> Option<Node> {
-        let (seed, machine) = (self.config.seed, &mut self.machines[here.0]);
+        let seed = self.config.seed;
+        let machine = &mut self.machines[here.0];
         Some(match path {
             "/proc/mounts" => Node::Symlink("self/mounts".into()),
             "/proc/net/tcp" | "/proc/net/tcp6" | "/proc/net/udp" | "/proc/net/udp6" => {
                 self.inet_sockets(here, path.contains("tcp"), path.ends_with('6'))
             }
             "/proc/net/route" => {
+                // The table has addresses in little-endian order, and the subnet has 16 bits.
                 let subnet = u32::from_le_bytes(machine.ip.octets()) & 0xffff;
                 text(format!(
                     "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\t\
@@ -156,35 +176,45 @@ impl Kernel {
         })
     }
 
-    /// Generates the mount table. No cgroup file system is mounted, so runtimes find no limits.
+    /// Generates `mountinfo` if `is_detailed`, or else `mounts`.
     pub(super) fn mounts(&self, here: Id, is_detailed: bool) -> Node {
-        let system = [("proc", "/proc"), ("sysfs", "/sys"), ("tmpfs", "/dev")];
-        let mut mounts = vec![("0:3".to_owned(), "/dev/root", "ext4", "/".to_owned())];
-        mounts.extend(system.map(|(kind, path)| ("0:2".into(), kind, kind, path.into())));
-        let container = self.container();
-        for (path, inode) in container
-            .iter()
-            .flat_map(|container| &container.mounts)
-            .filter(|mount| mount.0 != "/dev")
-        {
-            let (inode, path) = (&self.fs[*inode], path.replace(' ', "\\040"));
-            let (source, kind) = if inode.mount == Mount::System {
-                ("tmpfs", "tmpfs")
-            } else {
-                ("/dev/vda", "ext4")
-            };
-            mounts.push((format!("{VOLUME_MAJOR}:{}", inode.volume.0), source, kind, path));
-        }
-        mounts.extend(self.fs.disk_root(here).filter(|_| container.is_none()).map(|root| {
-            let device = format!("{}:{}", 256 + here.0, self.machines[here.0].incarnation);
-            let path = String::from_utf8_lossy(&self.fs.path(root)).replace(' ', "\\040");
-            (device, "/dev/vda", "ext4", path)
-        }));
-        let rows = (1..).zip(mounts).map(|(id, (device, source, kind, path))| match is_detailed {
+        let format_row = |(id, MountRow { device, source, kind, path })| match is_detailed {
             true => format!("{id} 1 {device} / {path} rw,noatime - {kind} {source} rw\n"),
             false => format!("{source} {path} {kind} rw,noatime 0 0\n"),
-        });
-        text(rows.collect::<String>())
+        };
+        text((1..).zip(self.mount_rows(here)).map(format_row).collect::<String>())
+    }
+
+    /// Lists the caller's mounts. No cgroup file system is mounted, so runtimes find no limits.
+    fn mount_rows(&self, here: Id) -> Vec<MountRow> {
+        /// The major device number of the first machine's disk.
+        const FIRST_DISK_MAJOR: usize = 256;
+        let root =
+            MountRow { device: "0:3".into(), source: "/dev/root", kind: "ext4", path: "/".into() };
+        let mut rows = vec![root];
+        for (kind, path) in [("proc", "/proc"), ("sysfs", "/sys"), ("tmpfs", "/dev")] {
+            rows.push(MountRow { device: "0:2".into(), source: kind, kind, path: path.into() });
+        }
+
+        if let Some(container) = self.container() {
+            // `/dev` is listed above.
+            for (path, inode) in container.mounts.iter().filter(|(path, _)| path.as_str() != "/dev")
+            {
+                let inode = &self.fs[*inode];
+                let (source, kind) = match inode.mount {
+                    Mount::System => ("tmpfs", "tmpfs"),
+                    _ => ("/dev/vda", "ext4"),
+                };
+                let device = format!("{VOLUME_MAJOR}:{}", inode.volume.0);
+                rows.push(MountRow { device, source, kind, path: escape_spaces(path) });
+            }
+        } else if let Some(root) = self.fs.disk_root(here) {
+            let incarnation = self.machines[here.0].incarnation;
+            let device = format!("{}:{incarnation}", FIRST_DISK_MAJOR + here.0);
+            let path = escape_spaces(&String::from_utf8_lossy(&self.fs.path(root)));
+            rows.push(MountRow { device, source: "/dev/vda", kind: "ext4", path });
+        }
+        rows
     }
 
     /// Returns a machine's open sockets, with their inode numbers.
@@ -197,6 +227,7 @@ impl Kernel {
         .collect()
     }
 
+    /// Generates `/proc/net/tcp`, or its counterpart for UDP or IPv6.
     fn inet_sockets(&mut self, here: Id, is_tcp: bool, is_v6: bool) -> Node {
         const ESTABLISHED: u8 = 1;
         const CLOSED: u8 = 7;
@@ -210,6 +241,7 @@ impl Kernel {
             let peer = self.net.peer_address(socket).ok().and_then(inet);
             let state = match socket {
                 _ if (self.net.common(socket).family == libc::AF_INET6) != is_v6 => continue,
+                // The first byte of `struct tcp_info` is the state.
                 Socket::Tcp(id) if is_tcp && self.tcp_info(id)[0] != CLOSED => self.tcp_info(id)[0],
                 Socket::Udp(_) if !is_tcp && self.net.is_bound(socket) => {
                     peer.map_or(CLOSED, |_| ESTABLISHED)
@@ -218,7 +250,8 @@ impl Kernel {
             };
             let [local, peer] = [inet(self.net.local_address(socket)), peer]
                 .map(|address| hex_address(address, is_v6));
-            let (slot, unread) = (rows.len() - 1, self.net.unread(socket).unwrap_or(0));
+            let slot = rows.len() - 1;
+            let unread = self.net.unread(socket).unwrap_or(0);
             rows.push(format!(
                 "{slot:4}: {local} {peer} {state:02X} 00000000:{unread:08X} 00:00000000 00000000  \
                  1000        0 {inode} 1 0000000000000000 0\n"
@@ -228,6 +261,9 @@ impl Kernel {
     }
 
     fn unix_sockets(&mut self, here: Id) -> Node {
+        const SO_ACCEPTCON: u32 = 1 << 16;
+        const SS_UNCONNECTED: u8 = 1;
+        const SS_CONNECTED: u8 = 3;
         let mut table = b"Num       RefCount Protocol Flags    Type St Inode Path\n".to_vec();
         for (socket, inode) in self.open_sockets(here) {
             let name = match self.net.local_address(socket) {
@@ -236,9 +272,10 @@ impl Kernel {
                 Address::Unix(..) => Vec::new(),
                 _ => continue,
             };
-            let (flags, kind) =
-                (u32::from(self.net.is_listening(socket)) << 16, self.net.common(socket).kind);
-            let state = if self.net.peer_address(socket).is_ok() { 3 } else { 1 };
+            let flags = if self.net.is_listening(socket) { SO_ACCEPTCON } else { 0 };
+            let kind = self.net.common(socket).kind;
+            let is_connected = self.net.peer_address(socket).is_ok();
+            let state = if is_connected { SS_CONNECTED } else { SS_UNCONNECTED };
             let row =
                 format!("{:016}: 00000002 00000000 {flags:08X} {kind:04X} {state:02X} {inode}", 0);
             table.extend([row.as_bytes(), &name, b"\n"].concat());

@@ -1,8 +1,11 @@
 //! The directory of a process or a thread in `/proc`. Its figures for memory and I/O are fixed.
+//!
+//! The formats are those of `proc(5)`. Where a function takes a `thread`, `None` asks for the whole
+//! process, whose oldest live thread then supplies what only threads have. A zombie has none.
 
 use super::{Node, TICK, directory, text};
 use crate::credentials::{Credentials, Ids};
-use crate::descriptor::Kind;
+use crate::descriptor::{Entry, Kind};
 use crate::fs::inode::ProcLink;
 use crate::id::{Pid, ThreadId, local_pid};
 use crate::program::Process;
@@ -16,12 +19,35 @@ use std::sync::Arc;
 const ENTRIES: &str = "auxv cgroup cmdline comm cwd environ exe fd fdinfo io limits maps \
     mountinfo mounts net root smaps stat statm status";
 
-/// The name and the unit of each resource limit.
-const LIMITS: &str = "cpu time:seconds,file size:bytes,data size:bytes,stack size:bytes,\
-    core file size:bytes,resident set:bytes,processes:processes,open files:files,\
-    locked memory:bytes,address space:bytes,file locks:locks,pending signals:signals,\
-    msgqueue size:bytes,nice priority:,realtime priority:,realtime timeout:us";
+/// The name and the unit of each resource limit, in the order of their `RLIMIT_*` numbers.
+const LIMITS: [(&str, &str); 16] = [
+    ("cpu time", "seconds"),
+    ("file size", "bytes"),
+    ("data size", "bytes"),
+    ("stack size", "bytes"),
+    ("core file size", "bytes"),
+    ("resident set", "bytes"),
+    ("processes", "processes"),
+    ("open files", "files"),
+    ("locked memory", "bytes"),
+    ("address space", "bytes"),
+    ("file locks", "locks"),
+    ("pending signals", "signals"),
+    ("msgqueue size", "bytes"),
+    ("nice priority", ""),
+    ("realtime priority", ""),
+    ("realtime timeout", "us"),
+];
 
+/// The memory of a live process in `stat`: 256 MiB of addresses, and 4,096 resident pages.
+const STAT_MEMORY: &str = "268435456 4096";
+/// The same figures in `status`.
+const STATUS_MEMORY: &str = "\
+    VmPeak:\t  262144 kB\nVmSize:\t  262144 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\n\
+    VmRSS:\t   16384 kB\nRssAnon:\t   16384 kB\nRssFile:\t       0 kB\n\
+    RssShmem:\t       0 kB\nVmData:\t   16384 kB\nVmSwap:\t       0 kB\n";
+
+/// Returns a file in which each string ends with a zero byte.
 fn joined(strings: &[Vec<u8>]) -> Node {
     Node::File(strings.iter().flat_map(|string| string.iter().chain(&[0])).copied().collect())
 }
@@ -33,26 +59,28 @@ fn limits(process: &Process) -> Node {
     };
     let show =
         |limit| if limit == libc::RLIM_INFINITY { "unlimited".into() } else { format!("{limit}") };
-    let names = LIMITS.split(',').filter_map(|pair| pair.split_once(':'));
+    let names = LIMITS.into_iter();
     let rows = names.zip(process.resources.limits).map(|((name, unit), Limit { soft, hard })| {
         row(&format!("Max {name}"), &show(soft), &show(hard), unit)
     });
     text(row("Limit", "Soft Limit", "Hard Limit", "Units") + &rows.collect::<String>())
 }
 
-/// Returns the lines of `status` for the ids, and those for the capabilities.
-fn describe_credentials(credentials: &Credentials) -> (String, String) {
-    let Credentials { user, group, inheritable, permitted, effective, bounding, ambient, .. } =
-        credentials;
+/// Returns the lines of `status` for the user and group ids.
+fn describe_ids(credentials: &Credentials) -> String {
+    let Credentials { user, group, groups, .. } = credentials;
     let ids = |ids: &Ids| format!("{}\t{}\t{}\t{}", ids.real, ids.effective, ids.saved, ids.file);
-    let groups: Vec<_> = credentials.groups.iter().map(u32::to_string).collect();
-    let users =
-        format!("Uid:\t{}\nGid:\t{}\nGroups:\t{} \n", ids(user), ids(group), groups.join(" "));
-    let capabilities = format!(
+    let groups: Vec<_> = groups.iter().map(u32::to_string).collect();
+    format!("Uid:\t{}\nGid:\t{}\nGroups:\t{} \n", ids(user), ids(group), groups.join(" "))
+}
+
+/// Returns the lines of `status` for the capabilities.
+fn describe_capabilities(credentials: &Credentials) -> String {
+    let Credentials { inheritable, permitted, effective, bounding, ambient, .. } = credentials;
+    format!(
         "CapInh:\t{inheritable:016x}\nCapPrm:\t{permitted:016x}\nCapEff:\t{effective:016x}\n\
          CapBnd:\t{bounding:016x}\nCapAmb:\t{ambient:016x}\n"
-    );
-    (users, capabilities)
+    )
 }
 
 impl Kernel {
@@ -64,7 +92,8 @@ impl Kernel {
         path: &[&str],
     ) -> Option<Node> {
         let process = self.programs.processes.get(&pid)?;
-        let (here, image) = (process.machine, &process.image);
+        let here = process.machine;
+        let image = &process.image;
         let first = thread.or(process.threads.first().copied());
         let tids =
             process.threads.iter().filter_map(|thread| Some(self.programs.find(*thread)?.tid));
@@ -85,8 +114,8 @@ impl Kernel {
             ["fd" | "fdinfo"] => directory(self.descriptors.of_process(pid).map(|(fd, ..)| fd)),
             [kind @ ("fd" | "fdinfo"), fd] => {
                 let fd: i32 = fd.parse().ok()?;
-                let (_, id, cloexec) =
-                    self.descriptors.of_process(pid).find(|descriptor| descriptor.0 == fd)?;
+                let (_, Entry { file: id, cloexec }) =
+                    self.descriptors.of_process(pid).find(|(open, _)| *open == fd)?;
                 let file = self.descriptors.file(id).ok()?;
                 let offset = if let Kind::Inode(handle) = file.kind { handle.offset } else { 0 };
                 let flags = file.flags | if cloexec { libc::O_CLOEXEC } else { 0 };
@@ -137,7 +166,8 @@ impl Kernel {
         )
     }
 
-    /// Generates an entry for the runtime's init, which is not a process here, from its child.
+    /// Generates an entry for `docker-init`, PID 1 of a container that has one. It is not simulated
+    /// as a process, so its child supplies the entries that are not listed here.
     pub(super) fn init_entry(&mut self, child: Pid, path: &[&str]) -> Option<Node> {
         const PATH: &str = "/sbin/docker-init";
         let Process { image, started, .. } = self.programs.processes.get(&child)?;
@@ -161,7 +191,7 @@ impl Kernel {
             ["status"] => text(format!(
                 "Name:\tdocker-init\nState:\tS (sleeping)\nTgid:\t1\nPid:\t1\nPPid:\t0\n{}\
                  Threads:\t1\n",
-                describe_credentials(self.credentials_of(child)).0
+                describe_ids(self.credentials_of(child))
             )),
             _ => return self.process_entry(child, None, path),
         })
@@ -185,6 +215,7 @@ impl Kernel {
         }
     }
 
+    /// Generates `stat`. Of its constant fields, 17 is the exit signal `SIGCHLD`.
     fn stat(&self, pid: Pid, thread: Option<ThreadId>) -> Option<Node> {
         let process @ Process { parent, group, session, resources, .. } =
             self.programs.processes.get(&pid)?;
@@ -193,14 +224,20 @@ impl Kernel {
         let pids = self.machines[process.machine.0].pids;
         let [id, parent, group, session] =
             [id, *parent, *group, *session].map(|pid| pids.local(pid));
-        let (name, state) = (self.name(process, thread), &self.state(process, first)[..1]);
+        let name = self.name(process, thread);
+        let state = &self.state(process, first)[..1];
+
         let cpu = thread.map_or(resources.cpu, |thread| self.scheduler.threads[thread].cpu) / TICK;
-        let (children, start) = (resources.children_cpu / TICK, process.started / TICK);
+        let children = resources.children_cpu / TICK;
+        let start = process.started / TICK;
+
         let attributes =
             first.map(|thread| self.scheduler.threads[thread].attributes).unwrap_or_default();
-        let (nice, core, threads) =
-            (attributes.nice, attributes.core(), process.threads.len().max(1));
-        let (priority, memory) = (20 + nice, first.map_or("0 0", |_| "268435456 4096"));
+        let nice = attributes.nice;
+        let priority = 20 + nice;
+        let core = attributes.core();
+        let threads = process.threads.len().max(1);
+        let memory = if first.is_some() { STAT_MEMORY } else { "0 0" };
         Some(text(format!(
             "{id} ({name}) {state} {parent} {group} {session} 0 -1 0 0 0 0 0 {cpu} 0 {children} 0 \
              {priority} {nice} {threads} 0 {start} {memory} 0 0 0 0 0 0 0 0 0 0 0 0 0 17 {core} \
@@ -213,29 +250,38 @@ impl Kernel {
         let process = self.programs.processes.get(&pid)?;
         let first = thread.or(process.threads.first().copied());
         let task = first.and_then(|thread| self.programs.find(thread));
-        let id = task.filter(|_| thread.is_some()).map_or(pid, |task| task.tid);
-        let (name, state) = (self.name(process, thread), self.state(process, first));
+        let id = match task {
+            Some(task) if thread.is_some() => task.tid,
+            _ => pid,
+        };
+        let name = self.name(process, thread);
+        let state = self.state(process, first);
         let umask = self.fs.settings.get(&pid).map_or(0o22, |settings| settings.umask);
-        let (users, capabilities) = describe_credentials(self.credentials_of(pid));
-        let (pids, threads) = (self.machines[process.machine.0].pids, process.threads.len().max(1));
+        let users = describe_ids(self.credentials_of(pid));
+        let capabilities = describe_capabilities(self.credentials_of(pid));
+        let pids = self.machines[process.machine.0].pids;
         let [pid, id, parent] = [pid, id, process.parent].map(|pid| pids.local(pid));
-        let memory = first.map_or("", |_| {
-            "VmPeak:\t  262144 kB\nVmSize:\t  262144 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\n\
-             VmRSS:\t   16384 kB\nRssAnon:\t   16384 kB\nRssFile:\t       0 kB\n\
-             RssShmem:\t       0 kB\nVmData:\t   16384 kB\nVmSwap:\t       0 kB\n"
-        });
+        let threads = process.threads.len().max(1);
+        let memory = if first.is_some() { STATUS_MEMORY } else { "" };
+
         let [own, shared] = [task.map_or(&[][..], |task| &task.pending), &process.pending]
             .map(|queue| queue.iter().fold(0, |set, info| set | bit(info.signal)));
-        let [ignored, caught] = [libc::SIG_IGN..=libc::SIG_IGN, 2..=usize::MAX].map(|handlers| {
-            let actions =
-                process.actions.iter().filter(|(_, action)| handlers.contains(&action.handler));
-            actions.fold(0, |set, (signal, _)| set | bit(*signal))
-        });
+        let mut ignored = 0;
+        let mut caught = 0;
+        for (signal, action) in process.actions.iter() {
+            match action.handler {
+                libc::SIG_DFL => {}
+                libc::SIG_IGN => ignored |= bit(*signal),
+                _ => caught |= bit(*signal),
+            }
+        }
         let blocked = first.map_or(0, |thread| self.signals.mask(thread));
+
         let attributes =
             first.map(|thread| self.scheduler.threads[thread].attributes).unwrap_or_default();
-        let (cores, confined) =
-            (attributes.affinity, u8::from(process.resources.no_new_privileges));
+        let confined = u8::from(process.resources.no_new_privileges);
+        // A machine has two cores, so their mask has four values.
+        let cores = attributes.affinity;
         let list = ["", "0", "1", "0-1"][usize::from(cores)];
         Some(text(format!(
             "Name:\t{name}\nUmask:\t{umask:04o}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{id}\n\

@@ -1,4 +1,6 @@
-//! Formats a system call as `strace` does.
+//! Formats a system call as `strace` does, and finds the file or the socket on which it acts.
+//!
+//! An argument that cannot be read or decoded is shown as a number, so describing never fails.
 
 mod constants;
 
@@ -39,7 +41,7 @@ enum Type {
     Request,
 }
 
-/// Returns the types of a call's arguments. Those of a rare call are all shown as addresses.
+/// Returns the types of a call's arguments. An unlisted call shows six numbers in hex.
 fn signature(name: &str) -> &'static [Type] {
     use Type::*;
     use constants::*;
@@ -141,7 +143,8 @@ pub(super) fn describe(
 ) -> String {
     let name = super::name(number);
     let show = |(index, kind): (usize, &Type)| {
-        let (value, next) = (arguments[index], arguments.get(index + 1).copied().unwrap_or(0));
+        let value = arguments[index];
+        let next = arguments.get(index + 1).copied().unwrap_or(0);
         let decoded = match *kind {
             Type::Int => Some((value as i32).to_string()),
             Type::Long => Some((value as i64).to_string()),
@@ -169,6 +172,8 @@ pub(super) fn describe(
     format!("{name}({})", shown.join(", "))
 }
 
+/// Formats a call's result. Linux reserves the values from -4095 for errors, and a value of more
+/// than 32 bits is probably an address.
 pub(super) fn describe_result(value: i64) -> String {
     match value {
         -4095..0 => format!("-1 {}", lookup(constants::ERRORS, -value as i32)),
@@ -178,11 +183,10 @@ pub(super) fn describe_result(value: i64) -> String {
 }
 
 pub(super) fn ioctl_name(request: u32) -> String {
-    let is_socket = constants::SOCKET_REQUESTS.iter().any(|known| known.0 == request as i32);
-    lookup(
-        if is_socket { constants::SOCKET_REQUESTS } else { constants::IOCTL_REQUESTS },
-        request as i32,
-    )
+    use constants::{IOCTL_REQUESTS, SOCKET_REQUESTS};
+    let request = request as i32;
+    let is_socket = SOCKET_REQUESTS.iter().any(|(known, _)| *known == request);
+    lookup(if is_socket { SOCKET_REQUESTS } else { IOCTL_REQUESTS }, request)
 }
 
 pub(super) fn signal_name(signal: i32) -> String {
@@ -206,14 +210,17 @@ fn strings(memory: &dyn Memory, array: Addr) -> String {
     format!("[{}]", all.join(", "))
 }
 
+/// Formats a `struct sockaddr`.
 fn address(memory: &dyn Memory, start: Addr, len: usize) -> Option<String> {
     let mut bytes = vec![0; len.min(size_of::<libc::sockaddr_un>())];
     memory.read(start, &mut bytes).ok()?;
     let (family, rest) = bytes.split_first_chunk()?;
+    // The port follows the family. IPv6 then has four bytes of flow information before the address.
     let ip = match u16::from_ne_bytes(*family).into() {
         libc::AF_INET => IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?),
         libc::AF_INET6 => IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?),
         libc::AF_UNIX => {
+            // The first byte is zero in an abstract name, and does not end it.
             let end = rest.iter().skip(1).position(|byte| *byte == 0);
             return Some(quote(&rest[..end.map_or(rest.len(), |end| end + 1)]));
         }
@@ -222,16 +229,20 @@ fn address(memory: &dyn Memory, start: Addr, len: usize) -> Option<String> {
     Some(SocketAddr::new(ip, u16::from_be_bytes(*rest.first_chunk()?)).to_string())
 }
 
-/// Formats a set of flags. A name with the value 0 stands for the lowest two bits being clear.
+/// Formats a set of flags. A name with the value 0, such as `O_RDONLY`, is shown if the two bits of
+/// the access mode are clear.
 fn flags(names: Names, mut value: i32) -> String {
     let mut shown = Vec::new();
     for &(flag, name) in names {
-        if flag == 0 && value & 3 == 0 || flag != 0 && value & flag == flag {
+        let is_set = if flag == 0 { value & libc::O_ACCMODE == 0 } else { value & flag == flag };
+        if is_set {
             shown.push(name.to_owned());
             value &= !flag;
         }
     }
-    shown.extend((value != 0 || shown.is_empty()).then(|| format!("{value:#x}")));
+    if value != 0 || shown.is_empty() {
+        shown.push(format!("{value:#x}"));
+    }
     shown.join("|")
 }
 

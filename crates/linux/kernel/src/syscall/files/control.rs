@@ -79,7 +79,10 @@ pub(crate) fn lock_records(
             Ok(0)
         }
         (F_GETLK | F_OFD_GETLK, _) => fail(libc::EINVAL),
-        (_, libc::F_UNLCK) => Ok(release(call, &lock)),
+        (_, libc::F_UNLCK) => {
+            release(call, &lock);
+            Ok(0)
+        }
         (_, libc::F_RDLCK) if !locked.is_readable => fail(libc::EBADF),
         (_, libc::F_WRLCK) if !locked.is_writable => fail(libc::EBADF),
         (_, libc::F_RDLCK | libc::F_WRLCK) => {
@@ -91,6 +94,7 @@ pub(crate) fn lock_records(
 
 /// Reads a memory file's seals, or adds to them.
 fn seal(call: &mut Call<'_>, opened: Opened, command: i32, new: i32) -> SysResult {
+    /// The five seals of Linux 6.1, from `F_SEAL_SEAL` to `F_SEAL_FUTURE_WRITE`.
     const KNOWN: i32 = 0x1f;
     let is_mapped = call.kernel.fs.maps.may_store(opened.inode);
     match call.kernel.fs[opened.inode].file().ok().and_then(|file| file.seals.as_mut()) {
@@ -120,6 +124,8 @@ fn write_hint(call: &mut Call<'_>, opened: Opened, command: i32, address: Addr) 
     Ok(0)
 }
 
+/// Converts a request to the lock that it describes. A length of 0 reaches to the end of the file,
+/// and a negative one covers the bytes before the start.
 fn decode_lock(locked: LockedFile, owner: Owner, request: Flock) -> SysResult<Lock> {
     let base = match i32::from(request.whence) {
         libc::SEEK_SET => 0,
@@ -160,7 +166,8 @@ fn describe_conflict(call: &Call<'_>, wanted: &Lock, request: Flock) -> Flock {
 }
 
 pub(crate) fn flock(call: &mut Call<'_>, fd: i32, operation: i32) -> SysResult {
-    let (wait, operation) = (operation & libc::LOCK_NB == 0, operation & !libc::LOCK_NB);
+    let wait = operation & libc::LOCK_NB == 0;
+    let operation = operation & !libc::LOCK_NB;
     if ![libc::LOCK_SH, libc::LOCK_EX, libc::LOCK_UN].contains(&operation) {
         return fail(libc::EINVAL);
     }
@@ -173,10 +180,12 @@ fn lock_whole_file(call: &mut Call<'_>, file: FileId, operation: i32, wait: bool
         return unsupported("flock on a socket or a pipe");
     }
 
-    let (owner, exclusive) = (Owner::Flock(file), operation == libc::LOCK_EX);
+    let owner = Owner::Flock(file);
+    let exclusive = operation == libc::LOCK_EX;
     let lock = Lock { object: locked.object, owner, exclusive, start: 0, end: Lock::END };
     if operation == libc::LOCK_UN {
-        return Ok(release(call, &lock));
+        release(call, &lock);
+        return Ok(0);
     }
     if !locked.is_readable && !locked.is_writable {
         return fail(libc::EBADF);
@@ -202,8 +211,8 @@ fn acquire(call: &mut Call<'_>, lock: Lock, wait: bool) -> SysResult {
 
 fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
     let waiters = call.kernel.scheduler.waiters.iter();
-    let waiting: Vec<_> =
-        waiters.filter(|waiter| waiter.0 == Channel::FileLock).map(|waiter| waiter.1).collect();
+    let waiters = waiters.filter(|(channel, _)| *channel == Channel::FileLock);
+    let waiting: Vec<_> = waiters.map(|(_, thread)| *thread).collect();
     if call.kernel.fs.locks.would_deadlock(&lock, &waiting) {
         return fail(libc::EDEADLK);
     }
@@ -211,14 +220,15 @@ fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
     call.block(&[Channel::FileLock], None)
 }
 
-fn release(call: &mut Call<'_>, lock: &Lock) -> usize {
+fn release(call: &mut Call<'_>, lock: &Lock) {
+    // An unlock may end a transaction, which `Effect::epoch` tells the search.
     *call.kernel.triggers.epochs.entry(call.here).or_default() += 1;
     call.kernel.fs.locks.remove(lock);
     call.kernel.wake_all(Channel::FileLock);
-    0
 }
 
 pub(crate) fn ioctl(call: &mut Call<'_>, file: FileId, request: u32, argument: Addr) -> SysResult {
+    // The second byte of a request names its driver. A file on ext4 has none of these.
     const TERMINAL: u32 = b'T' as u32;
     const BLOCK_DEVICE: u32 = 0x12;
     const F2FS: u32 = 0xf5;

@@ -1,11 +1,17 @@
-//! Reading, writing, seeking and resizing.
+//! The calls that read and write a file that was opened by a path.
+//!
+//! Most such files are regular ones, whose calls take time and can meet faults. The others are
+//! devices, and the special files through which a program talks to the harness: a write to a
+//! *report file* hands lines to the harness, and a read of a *feed* waits for its answer.
+//!
+//! A handler is called again after it has blocked, so `call.progress` keeps it from repeating work.
 
-use super::sync::{change_file, wait_for_write};
+use super::sync::change_file;
 use super::{Call, Opened, unsigned, with_opened};
-use crate::disk::{Mark, PAGE, Rule, Write};
+use crate::disk::{PAGE, Write};
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::fs::{Body, Device};
-use crate::id::{FileId, Ino};
+use crate::id::FileId;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
 use crate::os::files::{read_input, write_log};
@@ -15,6 +21,10 @@ use crate::trigger::Label;
 use world::Edge;
 use world::parts::{IoError, Syscall};
 
+/// The flags with which `preadv2` and `pwritev2` behave as `preadv` and `pwritev`.
+const NO_FLAGS: i32 = 0;
+/// The argument for the high half of an offset, which 64-bit Linux ignores.
+const NO_HIGH_HALF: usize = 0;
 /// The size of the largest file, as on ext4.
 const MAX_SIZE: u64 = (1 << 44) - 4096;
 
@@ -29,7 +39,8 @@ pub(crate) fn write(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> Sys
 }
 
 pub(crate) fn pread(call: &mut Call<'_>, fd: i32, base: Addr, len: usize, at: i64) -> SysResult {
-    let (at, opened) = (unsigned(at)?, call.opened_fd(fd, libc::ESPIPE)?);
+    let at = unsigned(at)?;
+    let opened = call.opened_fd(fd, libc::ESPIPE)?;
     read_at(call, opened, &Buffers::single(base, len), Some(at))
 }
 
@@ -47,8 +58,9 @@ pub(crate) fn preadv(
     count: usize,
     at: i64,
 ) -> SysResult {
+    // Only `preadv2` takes -1 for the file's position.
     unsigned(at)?;
-    preadv2(call, fd, array, count, at, 0, 0)
+    preadv2(call, fd, array, count, at, NO_HIGH_HALF, NO_FLAGS)
 }
 
 pub(crate) fn pwritev(
@@ -59,7 +71,7 @@ pub(crate) fn pwritev(
     at: i64,
 ) -> SysResult {
     unsigned(at)?;
-    pwritev2(call, fd, array, count, at, 0, 0)
+    pwritev2(call, fd, array, count, at, NO_HIGH_HALF, NO_FLAGS)
 }
 
 pub(crate) fn preadv2(
@@ -111,7 +123,9 @@ pub(super) fn with_flags(
     if at.is_none() && flags == 0 {
         return Ok(None);
     }
-    let mut opened = call.opened(file, at.map_or(libc::EOPNOTSUPP, |_| libc::ESPIPE))?;
+
+    let error_for_pipe = if at.is_some() { libc::ESPIPE } else { libc::EOPNOTSUPP };
+    let mut opened = call.opened(file, error_for_pipe)?;
     let meanings = [
         (libc::RWF_APPEND, libc::O_APPEND),
         (libc::RWF_DSYNC, libc::O_DSYNC),
@@ -140,8 +154,10 @@ pub(super) fn read_at(
     if buffers.is_empty_vector() {
         return Ok(0);
     }
-    let (offset, len) = (at.unwrap_or(opened.offset), buffers.len());
-    unsigned(offset.saturating_add(len as u64) as i64)?;
+    let offset = at.unwrap_or(opened.offset);
+    let len = buffers.len();
+    check_range(offset, len)?;
+
     if let Some(&file) = call.kernel.programs.reports.feeds.get(&opened.inode) {
         return read_feed(call, file, buffers);
     }
@@ -149,29 +165,8 @@ pub(super) fn read_at(
         let bytes = read_device(call, device, len);
         return Ok(buffers.scatter(call.memory, 0, &bytes)?);
     }
-    if offset == 0 {
-        call.kernel.refresh_view(call.here, opened.inode);
-    }
-    if offset < call.kernel.fs[opened.inode].file()?.len() {
-        check_alignment(opened, offset, len)?;
-    }
-    let is_effect =
-        call.kernel.config.logs_locked_reads && call.kernel.fs.locks.is_shared(opened.inode);
-    if is_effect && !call.progress.restarted {
-        call.note_effect(|call| Label::Text(format!("read {}", call.file_label(opened.inode))))?;
-    }
-    call.enter_disk(Syscall::Read, opened.inode)?;
-    call.kernel.fs.note_sighting(call.here, opened.inode, true);
-    if opened.has(libc::O_DIRECT) {
-        // A direct read does not see the cached pages of a failed sync.
-        let pages = offset / PAGE * PAGE..(offset + len as u64).next_multiple_of(PAGE);
-        call.kernel.drop_cache(call.here, opened.inode, pages);
-    }
-    let mut bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
-    if call.progress.faults.error == Some(IoError::Short) && bytes.len() > 1 {
-        call.report_short(Syscall::Read, opened.inode, bytes.len() / 2, bytes.len());
-        bytes.truncate(bytes.len() / 2);
-    }
+
+    let bytes = read_regular(call, opened, offset, len)?;
     let count = buffers.scatter(call.memory, 0, &bytes)?;
     if count > 0 {
         call.kernel.report_use(opened.inode, libc::IN_ACCESS);
@@ -182,8 +177,51 @@ pub(super) fn read_at(
     Ok(count)
 }
 
-/// Reads the rest of the harness's last answer, or else waits for the next. An empty one is the
-/// end.
+/// Fails with `EINVAL` if the end of a transfer does not fit into an `off_t`.
+fn check_range(offset: u64, len: usize) -> SysResult<()> {
+    unsigned(offset.saturating_add(len as u64) as i64)?;
+    Ok(())
+}
+
+/// Returns at most `len` bytes of a regular file, after the faults that are placed at the read.
+fn read_regular(
+    call: &mut Call<'_>,
+    opened: Opened,
+    offset: u64,
+    len: usize,
+) -> SysResult<Vec<u8>> {
+    // A generated file, such as one in `/proc`, has new contents for each pass through it.
+    if offset == 0 {
+        call.kernel.refresh_view(call.here, opened.inode);
+    }
+    if offset < call.kernel.fs[opened.inode].file()?.len() {
+        check_alignment(opened, offset, len)?;
+    }
+
+    let is_effect =
+        call.kernel.config.logs_locked_reads && call.kernel.fs.locks.is_shared(opened.inode);
+    if is_effect && !call.progress.restarted {
+        call.note_effect(|call| Label::Text(format!("read {}", call.file_label(opened.inode))))?;
+    }
+    call.enter_disk(Syscall::Read, opened.inode)?;
+    let reads_contents = true;
+    call.kernel.fs.note_sighting(call.here, opened.inode, reads_contents);
+
+    if opened.has(libc::O_DIRECT) {
+        // A direct read does not see the cached pages of a failed sync.
+        let pages = offset / PAGE * PAGE..(offset + len as u64).next_multiple_of(PAGE);
+        call.kernel.drop_cache(call.here, opened.inode, pages);
+    }
+    let mut bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
+    if call.progress.faults.error == Some(IoError::Short) && bytes.len() > 1 {
+        call.report_short(Syscall::Read, opened.inode, bytes.len() / 2, bytes.len());
+        bytes.truncate(bytes.len() / 2);
+    }
+    Ok(bytes)
+}
+
+/// Reads the rest of the harness's last answer, or else waits for the next. An empty answer is the
+/// end of the file.
 fn read_feed(call: &mut Call<'_>, file: &'static str, buffers: &Buffers) -> SysResult {
     let is_empty = call.kernel.programs.reports.answers.get(&call.here).is_none_or(Vec::is_empty);
     if is_empty && buffers.len() > 0 && !call.progress.restarted {
@@ -223,20 +261,17 @@ pub(super) fn write_at(
         return fail(libc::EBADF);
     }
     let len = buffers.len();
-    unsigned(at.unwrap_or(0).saturating_add(len as u64) as i64)?;
+    check_range(at.unwrap_or(0), len)?;
+
+    // A write to a `comm` in `/proc` renames its thread.
     if let Some(&thread) = call.kernel.programs.name_files.get(&opened.inode) {
         let name = buffers.gather(call.memory, 0, len)?;
         return Ok(call.kernel.programs.rename(thread, &name).map(|()| len)?);
     }
     if let Some(&file) = call.kernel.programs.reports.files.get(&opened.inode) {
-        if !std::mem::replace(&mut call.progress.has_written, true) {
-            call.kernel.write_report(call.thread, file, &buffers.gather(call.memory, 0, len)?);
-        }
-        return match call.kernel.programs.reports.waiting.contains(&call.thread) {
-            true => call.block_uninterruptibly(&[Channel::Report(call.thread)], None),
-            false => Ok(len),
-        };
+        return write_report(call, file, buffers);
     }
+
     let stream = match call.kernel.fs[opened.inode].body {
         Body::Device(Device::Full) => return fail(libc::ENOSPC),
         Body::Device(Device::Stdout) => libc::STDOUT_FILENO,
@@ -248,17 +283,34 @@ pub(super) fn write_at(
         }
         _ => return Ok(len),
     };
-    let bytes = buffers.gather(call.memory, 0, len)?;
+    print(call, stream, &buffers.gather(call.memory, 0, len)?)
+}
+
+/// Hands bytes to the harness, and waits until it has acknowledged their lines.
+fn write_report(call: &mut Call<'_>, file: &'static str, buffers: &Buffers) -> SysResult {
+    let len = buffers.len();
+    if !std::mem::replace(&mut call.progress.has_written, true) {
+        call.kernel.write_report(call.thread, file, &buffers.gather(call.memory, 0, len)?);
+    }
+    if call.kernel.programs.reports.waiting.contains(&call.thread) {
+        return call.block_uninterruptibly(&[Channel::Report(call.thread)], None);
+    }
+    Ok(len)
+}
+
+/// Writes to standard output or standard error.
+fn print(call: &mut Call<'_>, stream: i32, bytes: &[u8]) -> SysResult {
     match call.kernel.current() {
-        // Printing takes no time, so the thread would never let the harness kill it.
+        // A job that has printed too much blocks for good. Printing takes no time, so its thread
+        // would otherwise never let the harness run and kill it.
         Some(pid) if call.kernel.end_overflowing_job(pid) => {
             call.kernel.block(call.thread, &[], None);
             return Err(Stop::Block);
         }
-        Some(pid) => call.kernel.print(pid, stream, &bytes),
-        None => write_log(stream, &bytes),
+        Some(pid) => call.kernel.print(pid, stream, bytes),
+        None => write_log(stream, bytes),
     }
-    Ok(len)
+    Ok(bytes.len())
 }
 
 /// Writes bytes to a regular file. A fault can interrupt that at a page boundary, as on Linux.
@@ -268,14 +320,18 @@ pub(super) fn store(
     mut bytes: Vec<u8>,
     at: Option<u64>,
 ) -> SysResult {
-    // `cat` tries `copy_file_range` first, and falls back to `write`.
+    // Only a copy gets here with a report file. `cat` then falls back to `write`.
     if call.kernel.programs.reports.files.contains_key(&opened.inode) {
         return fail(libc::EINVAL);
     }
+
+    // The rest of an interrupted write was checked with its first part.
     if call.progress.faults.stored == 0 {
         let offset = write_offset(call, opened, at)?;
         check_alignment(opened, offset, bytes.len())?;
-        bytes.truncate((call.check_file_size(offset.saturating_add(1))? - offset) as usize);
+        // `RLIMIT_FSIZE` fails a write only if no byte fits, and otherwise shortens it.
+        let size_limit = call.check_file_size(offset.saturating_add(1))?;
+        bytes.truncate((size_limit - offset) as usize);
     }
     store_checked(call, opened, bytes, at)
 }
@@ -292,17 +348,23 @@ pub(super) fn store_checked(
     let stored = call.progress.faults.stored.min(count);
     if stored == count {
         return Ok(count);
-    } else if stored > 0 {
+    }
+    if stored > 0 {
         let rest =
             store_all(call, opened, bytes.split_off(stored), at.map(|at| at + stored as u64));
+        // As on Linux, a write that has stored something returns that count and no error.
         return Ok(if rest.is_ok() { count } else { stored });
     }
+
+    // A fault splits the write at the page boundary before its middle, or else at its first one.
     let offset = write_offset(call, opened, at)?;
     let middle = (offset + count as u64 / 2) / PAGE * PAGE;
-    let first = (middle.max((offset / PAGE + 1) * PAGE) - offset) as usize;
+    let first_boundary = (offset / PAGE + 1) * PAGE;
+    let first = (middle.max(first_boundary) - offset) as usize;
     if first >= count || !call.progress.faults.splits_write() {
         return store_all(call, opened, bytes, at).map(|()| count);
     }
+
     let len = bytes.len();
     bytes.truncate(first);
     store_all(call, opened, bytes, at)?;
@@ -338,16 +400,9 @@ fn store_all(
     Ok(())
 }
 
-fn checked_end(offset: u64, len: u64) -> SysResult<u64> {
+/// Returns the end of a range in a file. Fails with `EFBIG` if no file can be that large.
+pub(super) fn checked_end(offset: u64, len: u64) -> SysResult<u64> {
     offset.checked_add(len).filter(|end| *end <= MAX_SIZE).map_or(fail(libc::EFBIG), Ok)
-}
-
-/// Enforces `RLIMIT_FSIZE`, if a file is to grow to `len` bytes.
-fn check_growth(call: &mut Call<'_>, inode: Ino, len: u64) -> SysResult<()> {
-    if len > call.kernel.fs[inode].file()?.len() {
-        call.check_file_size(len)?;
-    }
-    Ok(())
 }
 
 /// Ends the simulation at an `O_DIRECT` transfer that is not aligned to sectors. Some file systems
@@ -358,123 +413,4 @@ pub(super) fn check_alignment(opened: Opened, offset: u64, len: usize) -> SysRes
         return unsupported("an O_DIRECT read or write that is not aligned to 512 bytes");
     }
     Ok(())
-}
-
-pub(crate) fn lseek(call: &mut Call<'_>, fd: i32, offset: i64, whence: i32) -> SysResult {
-    let opened = call.opened_fd(fd, libc::ESPIPE)?;
-    let relative = |base: u64| unsigned((base as i64).checked_add(offset).unwrap_or(-1));
-    let position = match (whence, &call.kernel.fs[opened.inode].body) {
-        (0..=libc::SEEK_HOLE, Body::Device(_)) => 0,
-        (libc::SEEK_SET, _) => relative(0)?,
-        (libc::SEEK_CUR, _) => relative(opened.offset)?,
-        (libc::SEEK_END, Body::File(file)) => relative(file.len())?,
-        (libc::SEEK_END, _) => relative(i64::MAX as u64)?,
-        (libc::SEEK_DATA | libc::SEEK_HOLE, Body::File(file)) => {
-            let offset = u64::try_from(offset).ok().filter(|offset| *offset < file.len());
-            let found = offset.and_then(|offset| file.seek(offset, whence == libc::SEEK_HOLE));
-            found.map_or(fail::<_, Stop>(libc::ENXIO), Ok)?
-        }
-        _ => return fail(libc::EINVAL),
-    };
-    call.handle(opened.id)?.offset = position;
-    Ok(position as usize)
-}
-
-pub(crate) fn truncate(call: &mut Call<'_>, path: Addr, len: i64) -> SysResult {
-    let (len, inode) = (unsigned(len)?, call.inode_at(libc::AT_FDCWD, path, 0)?);
-    call.kernel.fs[inode].file()?;
-    call.kernel.permit(inode, libc::W_OK)?;
-    call.kernel.check_not_running(call.here, inode)?;
-    check_growth(call, inode, len)?;
-    wait_for_write(call, inode)?;
-    call.kernel.write_file(call.here, inode, Write::Length(checked_end(0, len)?))?;
-    Ok(0)
-}
-
-/// A truncation needs no space, so it works on a full disk.
-pub(crate) fn ftruncate(call: &mut Call<'_>, fd: i32, len: i64) -> SysResult {
-    let len = unsigned(len)?;
-    with_opened(call, fd, libc::EINVAL, |call, opened| resize(call, opened, len))
-}
-
-fn resize(call: &mut Call<'_>, opened: Opened, len: u64) -> SysResult {
-    if !opened.is_writable() || call.kernel.fs[opened.inode].file().is_err() {
-        return fail(libc::EINVAL);
-    }
-    check_growth(call, opened.inode, len)?;
-    // `O_SYNC` does not apply to a truncation.
-    let is_legacy = call.kernel.fs.profile(opened.inode).is_legacy();
-    change_file(call, if is_legacy { opened } else { opened.unsynced() }, |call| {
-        call.kernel.write_file(call.here, opened.inode, Write::Length(checked_end(0, len)?))?;
-        Ok(0)
-    })
-}
-
-pub(crate) fn fallocate(call: &mut Call<'_>, fd: i32, mode: i32, at: i64, len: i64) -> SysResult {
-    with_opened(call, fd, libc::ESPIPE, |call, opened| allocate(call, opened, mode, at, len))
-}
-
-fn allocate(call: &mut Call<'_>, opened: Opened, mode: i32, at: i64, len: i64) -> SysResult {
-    use libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
-    let (start, len, inode) = (unsigned(at)?, unsigned(len)?, opened.inode);
-    let keep_size = mode & FALLOC_FL_KEEP_SIZE != 0;
-    let (reserves, zeroes) = match mode & !FALLOC_FL_KEEP_SIZE {
-        _ if len == 0 => return fail(libc::EINVAL),
-        0 => (true, false),
-        FALLOC_FL_ZERO_RANGE => (true, true),
-        FALLOC_FL_PUNCH_HOLE if keep_size => (false, true),
-        // Many file systems have none of the other modes.
-        _ => return fail(libc::EOPNOTSUPP),
-    };
-    if !opened.is_writable() {
-        return fail(libc::EBADF);
-    }
-    if call.kernel.fs[inode].file().is_err() {
-        return fail(libc::ENODEV);
-    }
-    let end = checked_end(start, len)?;
-    check_growth(call, inode, if keep_size { 0 } else { end })?;
-    let skips_sync =
-        opened.has(libc::O_SYNC) && call.kernel.fs.profile(inode).allows(Rule::SyncAllocate);
-    change_file(call, if skips_sync { opened.unsynced() } else { opened }, |call| {
-        let before = Mark(call.kernel.fs.changes);
-        if reserves {
-            call.kernel.fs.check_space(call.here, inode)?;
-        }
-        let size = call.kernel.fs[inode].file()?.len();
-        if zeroes && start < size {
-            call.kernel.write_file(call.here, inode, Write::Hole(start..end))?;
-        }
-        if !keep_size && end > size {
-            call.kernel.write_file(call.here, inode, Write::Length(end))?;
-        }
-        if skips_sync {
-            call.kernel.fs.skip_sync(inode, before, Rule::SyncAllocate);
-        }
-        let file = call.kernel.fs[inode].file()?;
-        file.reserved = file.reserved.max(if reserves { end } else { 0 });
-        Ok(0)
-    })
-}
-
-pub(crate) fn fadvise(call: &mut Call<'_>, fd: i32, at: i64, len: i64, advice: i32) -> SysResult {
-    let (opened, len) = (call.opened_fd(fd, libc::ESPIPE)?, unsigned(len)?);
-    match advice {
-        libc::POSIX_FADV_DONTNEED => {
-            let end = if len == 0 { u64::MAX } else { (at as u64).saturating_add(len) };
-            call.kernel.drop_cache(call.here, opened.inode, at as u64..end);
-            Ok(0)
-        }
-        libc::POSIX_FADV_NORMAL..=libc::POSIX_FADV_NOREUSE => Ok(0),
-        _ => fail(libc::EINVAL),
-    }
-}
-
-pub(crate) fn readahead(call: &mut Call<'_>, fd: i32) -> SysResult {
-    let opened = call.opened_fd(fd, libc::EINVAL)?;
-    match call.kernel.fs[opened.inode].body {
-        _ if !opened.is_readable() => fail(libc::EBADF),
-        Body::File(_) => Ok(0),
-        _ => fail(libc::EINVAL),
-    }
 }

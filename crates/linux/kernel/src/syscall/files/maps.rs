@@ -3,7 +3,7 @@
 //! The allocator makes these calls while it holds its lock. So for anonymous memory, the handlers
 //! return [`Stop::Native`] without allocating or freeing.
 
-use super::sync::{sync_error, wait_for_sync};
+use super::sync::{FALLIBLE, sync_error, wait_for_sync};
 use super::{Call, check_flags};
 use crate::disk::{SyncTarget, Write};
 use crate::errno::{Stop, SysResult, fail, unsupported};
@@ -212,7 +212,7 @@ pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) 
     }
     while let Some((inode, range)) = files.get(call.progress.done).cloned() {
         let target = SyncTarget::File { inode, range: Some(range), data_only: true };
-        if !wait_for_sync(call, &target, true)? {
+        if !wait_for_sync(call, &target, FALLIBLE)? {
             return sync_error(call);
         }
         (call.progress.done, call.progress.sync) = (call.progress.done + 1, None);

@@ -6,6 +6,7 @@ mod aio;
 mod control;
 mod copy;
 mod data;
+mod extent;
 #[cfg(target_arch = "x86_64")]
 pub(super) mod legacy;
 mod maps;
@@ -19,6 +20,7 @@ pub(super) use aio::*;
 pub(super) use control::*;
 pub(super) use copy::*;
 pub(super) use data::*;
+pub(super) use extent::*;
 pub(super) use maps::*;
 pub(super) use names::*;
 pub(super) use open::*;

@@ -1,4 +1,8 @@
 //! Syncs, and the time that disks take.
+//!
+//! A sync covers the changes before its start, and makes them durable at its end. Its thread blocks
+//! in between, so a crash or a power loss can come there. Only a machine's own disk takes time and
+//! has faults. Anywhere else, a sync succeeds at once.
 
 use super::{Call, Opened, check_flags, unsigned, with_opened};
 use crate::disk::SyncTarget;
@@ -12,12 +16,18 @@ use world::parts::Syscall;
 /// How long a write to a disk takes, in nanoseconds. The writing process can crash meanwhile.
 const WRITE_TIME: u64 = 20_000;
 
+/// The values of a `fallible` argument: whether a sync's caller can report an injected error.
+pub(super) const FALLIBLE: bool = true;
+const INFALLIBLE: bool = false;
+
 pub(crate) fn fsync(call: &mut Call<'_>, fd: i32) -> SysResult {
-    sync_descriptor(call, fd, false)
+    let data_only = false;
+    sync_descriptor(call, fd, data_only)
 }
 
 pub(crate) fn fdatasync(call: &mut Call<'_>, fd: i32) -> SysResult {
-    sync_descriptor(call, fd, true)
+    let data_only = true;
+    sync_descriptor(call, fd, data_only)
 }
 
 fn sync_descriptor(call: &mut Call<'_>, fd: i32, data_only: bool) -> SysResult {
@@ -38,17 +48,18 @@ pub(super) fn sync_target(call: &Call<'_>, inode: Ino, data_only: bool) -> SysRe
 
 pub(crate) fn syncfs(call: &mut Call<'_>, fd: i32) -> SysResult {
     let file = call.kernel.descriptors.resolve(fd)?;
+    // A pipe or a socket is on no disk.
     if call.handle(file).is_err() {
         return Ok(0);
     }
     let inode = call.opened(file, libc::EBADF)?.inode;
-    if wait_for_sync(call, &SyncTarget::Disk(inode), true)? { Ok(0) } else { sync_error(call) }
+    if wait_for_sync(call, &SyncTarget::Disk(inode), FALLIBLE)? { Ok(0) } else { sync_error(call) }
 }
 
 pub(crate) fn sync(call: &mut Call<'_>) -> SysResult {
     if let Some(root) = call.kernel.fs.disk_root(call.here) {
         // This call cannot report an error, so an injected one is left for the next sync.
-        wait_for_sync(call, &SyncTarget::Disk(root), false)?;
+        wait_for_sync(call, &SyncTarget::Disk(root), INFALLIBLE)?;
     }
     Ok(0)
 }
@@ -66,6 +77,7 @@ pub(crate) fn sync_file_range(
         | libc::SYNC_FILE_RANGE_WRITE
         | libc::SYNC_FILE_RANGE_WAIT_AFTER;
     check_flags(flags, known as i32)?;
+    // None of the three may be negative.
     unsigned(offset | len | offset.wrapping_add(len))?;
     match call.kernel.fs[opened.inode].body {
         Body::Device(_) => fail(libc::ESPIPE),
@@ -80,7 +92,7 @@ pub(super) fn sync_opened(
     opened: Opened,
     target: &SyncTarget,
 ) -> SysResult<()> {
-    let succeeded = wait_for_sync(call, target, true)?;
+    let succeeded = wait_for_sync(call, target, FALLIBLE)?;
     let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);
     let reported = std::mem::replace(&mut call.handle(opened.id)?.failed_syncs, failures);
     let missed = reported != failures && call.kernel.fs.is_own(call.here, opened.inode);
@@ -100,15 +112,18 @@ pub(super) fn wait_for_sync(
 ) -> SysResult<bool> {
     match call.progress.sync {
         _ if !call.kernel.fs.is_own(call.here, target.inode()) => {
-            call.kernel.collect_stores(call.here, target.inode(), false);
+            call.kernel.collect_stores(call.here, target.inode());
             Ok(true)
         }
         None => {
             call.enter(Syscall::Sync, |call| call.file_label(target.inode()))?;
             let (mark, end) = call.kernel.start_sync(call.here, target);
-            (call.progress.sync, call.progress.deadline) = (Some(mark), None);
+            call.progress.sync = Some(mark);
+            // A synchronous write has already used the deadline for the write itself.
+            call.progress.deadline = None;
             call.block_uninterruptibly(&[], Some(end))
         }
+        // The thread was woken early. The call keeps its first deadline.
         Some(_) if !call.timed_out() => call.block_uninterruptibly(&[], None),
         Some(_) if call.kernel.fs.must_stall(call.here) => {
             // The call keeps its deadline, which has passed, so it goes on when the stall ends.
@@ -148,7 +163,8 @@ pub(super) fn change_file(
         call.progress.has_written = true;
     }
     if opened.has(libc::O_SYNC) {
-        let (inode, range) = (opened.inode, Some(call.progress.written.clone().unwrap_or(0..0)));
+        let inode = opened.inode;
+        let range = Some(call.progress.written.clone().unwrap_or(0..0));
         // `O_SYNC` is `O_DSYNC` and one more bit.
         let data_only = !opened.has(libc::O_SYNC & !libc::O_DSYNC);
         sync_opened(call, opened, &SyncTarget::File { inode, range, data_only })?;

@@ -35,6 +35,7 @@ pub(crate) fn temporary_mask(
         nr::SYS_rt_sigsuspend => return memory.get(Addr(arguments[0])).map(Some),
         nr::SYS_ppoll => Addr(arguments[3]),
         nr::SYS_epoll_pwait | nr::SYS_epoll_pwait2 => Addr(arguments[4]),
+        // These take a pointer to a struct, which starts with the address of the mask.
         nr::SYS_pselect6 | nr::SYS_io_pgetevents => {
             memory.get_optional(Addr(arguments[5]))?.unwrap_or_default()
         }
@@ -55,9 +56,13 @@ pub(crate) fn cancel(
     if let Some(file) = call.kernel.descriptors.held.remove(&call.thread) {
         call.kernel.release(file);
     }
+
+    // A partial transfer returns its count. In `connect`, `done` only marks a started handshake.
     if call.progress.done > 0 && number != nr::SYS_connect {
         return Ok(call.progress.done);
     }
+
+    // Only a call without a timeout can be restarted.
     let Some(nanos) = call.remaining() else {
         let is_final = ends_at_stop(number) || NEVER_RESTARTED.contains(&number);
         if is_final || !call.process().action(signal).has(SA_RESTART) {
@@ -65,7 +70,10 @@ pub(crate) fn cancel(
         }
         return Ok(call.task().registers.restart_call());
     };
-    let (memory, left) = (call.memory, Timespec::from_nanos(nanos));
+
+    // Some calls write the remaining time back, each to another of its arguments.
+    let memory = call.memory;
+    let left = Timespec::from_nanos(nanos);
     match (number, arguments.map(Addr)) {
         (nr::SYS_clock_nanosleep, _) if arguments[1] as i32 & TIMER_ABSTIME != 0 => {}
         (nr::SYS_nanosleep, [_, to, ..])

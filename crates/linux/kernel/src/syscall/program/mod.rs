@@ -1,8 +1,10 @@
 //! The calls that only separate programs can make, or that are modeled more fully for programs
 //! than for closures, which run in our own process.
 
+mod attempt;
 pub(super) mod interrupts;
 mod memory;
+mod naming;
 mod pids;
 mod process;
 mod sem;

@@ -1,4 +1,7 @@
-//! The calls on System V semaphores.
+//! The calls on System V semaphores, with the errors of `semget(2)`, `semop(2)` and `semctl(2)`.
+//!
+//! Each machine has its own sets. Every caller counts as a set's owner, so only the owner's
+//! permission bits are checked.
 
 use crate::errno::{SysResult, fail, unsupported};
 use crate::id::local_pid;
@@ -13,8 +16,16 @@ const MAX_SEMAPHORES: i32 = 32_000;
 /// `SEMOPM`, the most operations in one call.
 const MAX_OPERATIONS: u32 = 500;
 
-/// The bytes after each time of a `Status`. Only x86-64 has any, which makes it longer than 88.
-const TIME_PADDING: usize = (size_of::<libc::semid_ds>() - 88) / 2;
+/// The bits of a set's mode that let its owner read it, and alter it.
+const READ: u32 = 0o400;
+const ALTER: u32 = 0o200;
+/// All permission bits of a mode.
+const PERMISSIONS: u32 = 0o777;
+
+/// The size of a [`Status`] without padding after its two times.
+const UNPADDED_SIZE: usize = 88;
+/// The bytes of padding after each of those times. Only x86-64 has any.
+const TIME_PADDING: usize = (size_of::<libc::semid_ds>() - UNPADDED_SIZE) / 2;
 
 plain! {
     /// `struct semid64_ds`.
@@ -25,40 +36,50 @@ plain! {
     }
 }
 
-/// Returns a set, and checks the owner's permission to read or to alter it.
-fn find<'a>(call: &'a mut Call<'_>, id: i32, alters: bool) -> SysResult<&'a mut Set> {
+/// Returns a set, if its mode has `permission`, which is [`READ`] or [`ALTER`].
+fn find<'a>(call: &'a mut Call<'_>, id: i32, permission: u32) -> SysResult<&'a mut Set> {
     let set = call.kernel.semaphore_set(call.here, id)?;
-    if set.mode & if alters { 0o200 } else { 0o400 } == 0 { fail(libc::EACCES) } else { Ok(set) }
+    if set.mode & permission == 0 { fail(libc::EACCES) } else { Ok(set) }
 }
 
 pub(crate) fn semget(call: &mut Call<'_>, key: i32, count: i32, flags: i32) -> SysResult {
-    let (has, mode) = (|wanted| flags & wanted == wanted, flags as u32 & 0o777);
-    let (changed, all) =
-        (call.kernel.timestamp(call.here).seconds, &mut call.kernel.programs.semaphores);
-    let mut own = all.sets.range((call.here, 0)..=(call.here, i32::MAX));
+    if !(0..=MAX_SEMAPHORES).contains(&count) {
+        return fail(EINVAL);
+    }
+    let has = |wanted| flags & wanted == wanted;
+    let mode = flags as u32 & PERMISSIONS;
+    // A permission that the caller asks for in any of the three classes is needed for the owner.
+    let needed = (mode | mode << 3 | mode << 6) & 0o700;
+
+    let sets = &call.kernel.programs.semaphores.sets;
+    let mut own = sets.range((call.here, 0)..=(call.here, i32::MAX));
     match own.find(|(_, set)| set.key == key && key != IPC_PRIVATE) {
-        _ if !(0..=MAX_SEMAPHORES).contains(&count) => fail(EINVAL),
         Some(_) if has(IPC_CREAT | IPC_EXCL) => fail(libc::EEXIST),
         Some((_, set)) if count as usize > set.semaphores.len() => fail(EINVAL),
-        Some((_, set)) if (mode | mode << 3 | mode << 6) & !set.mode & 0o700 != 0 => {
-            fail(libc::EACCES)
-        }
+        Some((_, set)) if needed & !set.mode != 0 => fail(libc::EACCES),
         Some(((_, id), _)) => Ok(*id as usize),
         None if key != IPC_PRIVATE && !has(IPC_CREAT) => fail(libc::ENOENT),
         None if count == 0 => fail(EINVAL),
-        None => {
-            let created = all.created.entry(call.here).or_default();
-            let (id, semaphores) = (*created, vec![Semaphore::default(); count as usize]);
-            *created += 1;
-            all.sets
-                .insert((call.here, id), Set { key, mode, semaphores, changed, ..Set::default() });
-            Ok(id as usize)
-        }
+        None => Ok(create_set(call, key, mode, count as usize) as usize),
     }
 }
 
+/// Adds a set of `count` semaphores to the caller's machine, and returns its id.
+fn create_set(call: &mut Call<'_>, key: i32, mode: u32, count: usize) -> i32 {
+    let changed = call.kernel.timestamp(call.here).seconds;
+    let all = &mut call.kernel.programs.semaphores;
+    let created = all.created.entry(call.here).or_default();
+    let id = *created;
+    *created += 1;
+
+    let semaphores = vec![Semaphore::default(); count];
+    all.sets.insert((call.here, id), Set { key, mode, semaphores, changed, ..Set::default() });
+    id
+}
+
 pub(crate) fn semop(call: &mut Call<'_>, id: i32, array: Addr, count: u32) -> SysResult {
-    semtimedop(call, id, array, count, Addr(0))
+    let no_timeout = Addr(0);
+    semtimedop(call, id, array, count, no_timeout)
 }
 
 pub(crate) fn semtimedop(
@@ -68,25 +89,34 @@ pub(crate) fn semtimedop(
     count: u32,
     timeout: Addr,
 ) -> SysResult {
+    // The thread that has woken this one has already applied its operations.
     if let Some(result) = call.kernel.programs.semaphores.results.remove(&call.thread) {
         return Ok(result.map(|()| 0)?);
     }
+
     if !(1..=MAX_OPERATIONS).contains(&count) {
         return fail(if count == 0 { EINVAL } else { libc::E2BIG });
     }
     let read = |index| call.memory.get(array.offset(index * Operation::SIZE));
     let operations = (0..count as usize).map(read).collect::<Result<Vec<Operation>, _>>()?;
     let timeout = call.memory.get_optional(timeout)?.map(Timespec::to_nanos).transpose()?;
-    let (pid, thread, now) = (call.pid(), call.thread, call.kernel.timestamp(call.here).seconds);
+
+    let pid = call.pid();
+    let thread = call.thread;
+    let now = call.kernel.timestamp(call.here).seconds;
     let gives_up = timeout == Some(0) || call.timed_out();
-    let set = find(call, id, operations.iter().any(|operation| operation.change != 0))?;
+    let alters = operations.iter().any(|operation| operation.change != 0);
+    let set = find(call, id, if alters { ALTER } else { READ })?;
     if operations.iter().any(|operation| usize::from(operation.index) >= set.semaphores.len()) {
         return fail(libc::EFBIG);
     }
-    if set.apply(pid, &operations, now)?.is_none() {
+
+    let blocked = set.apply(pid, &operations, now)?;
+    if blocked.is_none() {
         call.kernel.complete_waiters(call.here, id);
         return Ok(0);
-    } else if gives_up {
+    }
+    if gives_up {
         return fail(libc::EAGAIN);
     }
     set.waiters.push((thread, operations));
@@ -100,13 +130,15 @@ pub(crate) fn semctl(
     command: i32,
     argument: Addr,
 ) -> SysResult {
-    let (memory, pid, uid) = (call.memory, call.pid(), call.kernel.credentials().user.effective);
+    let memory = call.memory;
+    let pid = call.pid();
+    let uid = call.kernel.credentials().user.effective;
     let element = |index: usize| argument.offset(index * u16::SIZE);
     match command {
         libc::IPC_RMID => call.kernel.remove_semaphore_set(call.here, id)?,
         libc::IPC_STAT => {
             let &mut Set { key, mode, operated, changed, ref semaphores, .. } =
-                find(call, id, false)?;
+                find(call, id, READ)?;
             let owned =
                 Status { uid, gid: uid, creator_uid: uid, creator_gid: uid, ..Status::default() };
             let count = semaphores.len();
@@ -117,31 +149,34 @@ pub(crate) fn semctl(
             if [new.uid, new.gid] != [uid; 2] {
                 return unsupported("semctl(IPC_SET) with another owner");
             }
-            call.kernel.semaphore_set(call.here, id)?.mode = new.mode & 0o777;
+            call.kernel.semaphore_set(call.here, id)?.mode = new.mode & PERMISSIONS;
         }
         libc::GETALL => {
-            for (index, semaphore) in find(call, id, false)?.semaphores.iter().enumerate() {
+            for (index, semaphore) in find(call, id, READ)?.semaphores.iter().enumerate() {
                 memory.put(element(index), &(semaphore.value as u16))?;
             }
         }
         libc::SETALL => {
-            let set = find(call, id, true)?;
+            let set = find(call, id, ALTER)?;
             let read = |index| checked(memory.get::<u16>(element(index))?.into(), pid);
             set.semaphores = (0..set.semaphores.len()).map(read).collect::<SysResult<_>>()?;
         }
         libc::SETVAL => {
             let new = checked(argument.0 as i32, pid)?;
-            let old = find(call, id, true)?.semaphores.get_mut(index as usize);
-            old.map_or(fail::<_, crate::errno::Errno>(EINVAL), Ok).map(|old| *old = new)?;
+            let set = find(call, id, ALTER)?;
+            let Some(old) = set.semaphores.get_mut(index as usize) else { return fail(EINVAL) };
+            *old = new;
         }
         libc::GETVAL | libc::GETPID | libc::GETNCNT | libc::GETZCNT => {
-            return inspect(find(call, id, false)?, index as usize, command);
+            return inspect(find(call, id, READ)?, index as usize, command);
         }
         libc::IPC_INFO | libc::SEM_INFO | libc::SEM_STAT | libc::SEM_STAT_ANY => {
             return unsupported("semctl(IPC_INFO, SEM_INFO or SEM_STAT)");
         }
         _ => return fail(EINVAL),
     }
+
+    // These commands change the set, which may let its waiters proceed.
     if matches!(command, libc::IPC_SET | libc::SETALL | libc::SETVAL) {
         let now = call.kernel.timestamp(call.here).seconds;
         call.kernel.semaphore_set(call.here, id)?.changed = now;
@@ -150,6 +185,7 @@ pub(crate) fn semctl(
     Ok(0)
 }
 
+/// Returns a semaphore that the process `pid` has set. Fails if `value` is out of range.
 fn checked(value: i32, pid: i32) -> SysResult<Semaphore> {
     if (0..=MAX_VALUE).contains(&value) { Ok(Semaphore::new(value, pid)) } else { fail(ERANGE) }
 }
@@ -162,6 +198,7 @@ fn inspect(set: &Set, index: usize, command: i32) -> SysResult {
     Ok(match command {
         libc::GETVAL => semaphore.value as usize,
         libc::GETPID => local_pid(semaphore.user) as usize,
+        // `GETZCNT` counts the threads that wait for zero, and `GETNCNT` the others.
         _ => blocked
             .filter(|operation| (operation.change == 0) == (command == libc::GETZCNT))
             .count(),

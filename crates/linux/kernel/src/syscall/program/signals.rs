@@ -1,4 +1,6 @@
-//! Signal calls of programs.
+//! The signal calls of programs, which have several processes and so can signal each other.
+//!
+//! Signal 0 is never sent. It only checks that the target exists and may be signaled.
 
 use crate::errno::{SysResult, fail, unsupported};
 use crate::id::{INIT, Pid};
@@ -16,7 +18,8 @@ pub(crate) fn sigaction(
     len: usize,
 ) -> SysResult {
     signals::check_set_len(len)?;
-    let (new, previous) = (signals::read_action(call, signal, new)?, call.process().action(signal));
+    let new = signals::read_action(call, signal, new)?;
+    let previous = call.process().action(signal);
     call.memory.put_optional(old, &previous)?;
     if let Some(new) = new {
         call.kernel.set_program_action(call.pid(), signal, new);
@@ -42,30 +45,51 @@ pub(crate) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResul
     Ok(0)
 }
 
+/// The id with which `kill` signals every process that it may.
+const EVERY_PROCESS: Pid = -1;
+
+/// Returns the processes on the caller's machine that an id of `kill` selects: a process if it is
+/// positive, the caller's group if it is 0, and the group `-id` if it is negative.
+fn kill_targets(call: &mut Call<'_>, id: Pid) -> Vec<Pid> {
+    let sender = call.pid();
+    let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
+    // A thread's id stands for its process.
+    let id = call.process_of(id).unwrap_or(id);
+
+    let processes = call.kernel.programs.processes.iter();
+    let own = processes.filter(|(_, process)| process.machine == call.here);
+    let targets = own.filter(|(pid, process)| {
+        let is_broadcast = id == EVERY_PROCESS && **pid != sender && !process.is_init;
+        **pid == id || process.group == group || is_broadcast
+    });
+    targets.map(|(pid, _)| *pid).collect()
+}
+
 pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
-    if let Some(child) = call.pids().child_of_init().filter(|_| id == INIT) {
-        // The runtime's init cannot catch the first two, and handles the third itself.
+    if id == INIT
+        && let Some(child) = call.pids().child_of_init()
+    {
+        // A container's `docker-init` forwards signals to its child. It cannot catch the first two,
+        // and handles the third itself.
         let is_dropped = [libc::SIGKILL, libc::SIGSTOP, libc::SIGCHLD].contains(&signal);
         return kill(call, child, if is_dropped { 0 } else { signal });
     }
-    let (sender, here) = (call.pid(), call.here);
-    let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
+
+    let sender = call.pid();
+    let targets = kill_targets(call, id);
     let id = call.process_of(id).unwrap_or(id);
-    let own = call.kernel.programs.processes.iter().filter(|(_, process)| process.machine == here);
-    let targets = own.filter(|(pid, process)| {
-        **pid == id || process.group == group || id == -1 && **pid != sender && !process.is_init
-    });
-    let targets: Vec<Pid> = targets.map(|(pid, _)| *pid).collect();
     let allowed: Vec<Pid> =
         targets.iter().copied().filter(|target| may_signal(call, *target)).collect();
     match signal {
         _ if id == INIT => return fail(libc::EPERM),
         _ if targets.is_empty() => return fail(libc::ESRCH),
-        0..=MAX_SIGNAL if allowed.is_empty() && id != -1 => return fail(libc::EPERM),
+        0..=MAX_SIGNAL if allowed.is_empty() && id != EVERY_PROCESS => return fail(libc::EPERM),
         0 => {}
         1..=MAX_SIGNAL => {
             let info = call.kernel.sent_by(sender, signal);
-            allowed.into_iter().for_each(|pid| call.kernel.signal_process(pid, info));
+            for pid in allowed {
+                call.kernel.signal_process(pid, info);
+            }
         }
         _ => return fail(libc::EINVAL),
     }
@@ -97,7 +121,8 @@ pub(crate) fn tgsigqueueinfo(
 }
 
 pub(crate) fn sigqueueinfo(call: &mut Call<'_>, id: Pid, signal: i32, info: Addr) -> SysResult {
-    let (info, pid) = (read_info(call, id, signal, info)?, call.process_of(id)?);
+    let info = read_info(call, id, signal, info)?;
+    let pid = call.process_of(id)?;
     if check_signal(call, pid, signal)? {
         call.kernel.signal_process(pid, info);
     }
@@ -147,6 +172,7 @@ pub(super) fn check_queue(call: &mut Call<'_>, pid: Pid) -> SysResult<()> {
     }
     let programs = &call.kernel.programs;
     let own = programs.processes.iter().filter(|(_, process)| process.machine == call.here);
+    // A timer's signal uses that timer's entry. Only POSIX timers have ids from 0 up.
     let entries = own.map(|(pid, process)| {
         let pending = programs.pending_signals(*pid).filter(|info| info.code != libc::SI_TIMER);
         pending.count() + process.timers.range(0..).count()
@@ -176,6 +202,7 @@ pub(crate) fn sigtimedwait(
     signals::check_set_len(len)?;
     let timeout = call.memory.get_optional(timeout)?.map(Timespec::to_nanos).transpose()?;
     if let Some(info) = call.kernel.take_signal(call.thread, call.memory.get(set)?) {
+        // `Info` is only the start of a `siginfo_t`, whose rest must be zero.
         call.memory.put_optional(to, &[0; Info::FULL_SIZE])?;
         call.memory.put_optional(to, &info)?;
         return Ok(info.signal as usize);

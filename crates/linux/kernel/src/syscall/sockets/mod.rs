@@ -32,7 +32,7 @@ plain! {
 }
 
 impl Credentials {
-    /// Describes a process, or else nobody with the ids `missing`.
+    /// Describes a process. A `pid` of 0 stands for none, whose user and group are `missing`.
     fn of(kernel: &Kernel, pid: Pid, missing: i32) -> Self {
         let own = kernel.credentials_of(pid);
         let [uid, gid] =
@@ -91,22 +91,28 @@ fn with_socket(
     }
 }
 
-/// Checks the arguments of `socket`, and splits the type from its flags. Other families and
-/// protocols fail as on a kernel that was built without them.
-fn check_type(family: i32, kind: i32, protocol: i32) -> Result<(i32, i32), Errno> {
+/// Checks the arguments of `socket`, and returns the socket's type without its flags.
+///
+/// Other families and protocols fail as on a kernel that was built without them. The order of the
+/// arms is that of Linux's checks, which decides the error if several arguments are wrong.
+fn check_type(family: i32, kind: i32, protocol: i32) -> Result<i32, Errno> {
     use libc::{AF_INET, AF_INET6, AF_NETLINK, AF_UNIX};
     use libc::{SOCK_DGRAM, SOCK_RAW, SOCK_SEQPACKET, SOCK_STREAM};
     const SOCK_PACKET: i32 = 10;
-    let (kind, flags) = (kind & !OPEN_FLAGS, kind & OPEN_FLAGS);
+    const AF_MAX: i32 = 46;
+    const IPPROTO_MAX: i32 = 263;
+
+    let kind = kind & !OPEN_FLAGS;
     match (family, kind, protocol) {
-        (..=-1 | 46.., ..) => fail(libc::EAFNOSUPPORT),
+        (..=-1 | AF_MAX.., ..) => fail(libc::EAFNOSUPPORT),
         _ if !(0..=SOCK_PACKET).contains(&kind) => fail(libc::EINVAL),
         (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP)
         | (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP)
         | (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET, 0 | AF_UNIX)
-        | (AF_NETLINK, SOCK_RAW | SOCK_DGRAM, libc::NETLINK_ROUTE) => Ok((kind, flags)),
-        (AF_UNIX, SOCK_RAW, 0 | AF_UNIX) => Ok((SOCK_DGRAM, flags)),
-        (AF_INET | AF_INET6, _, ..=-1 | 263..) => fail(libc::EINVAL),
+        | (AF_NETLINK, SOCK_RAW | SOCK_DGRAM, libc::NETLINK_ROUTE) => Ok(kind),
+        (AF_UNIX, SOCK_RAW, 0 | AF_UNIX) => Ok(SOCK_DGRAM),
+        (AF_INET | AF_INET6, _, ..=-1 | IPPROTO_MAX..) => fail(libc::EINVAL),
+        // Raw and packet sockets need a privilege.
         (AF_INET | AF_INET6, SOCK_RAW, 1..) | (AF_INET, SOCK_PACKET, _) | (libc::AF_PACKET, ..) => {
             fail(libc::EPERM)
         }
@@ -122,7 +128,9 @@ fn check_type(family: i32, kind: i32, protocol: i32) -> Result<(i32, i32), Errno
 }
 
 pub(super) fn socket(call: &mut Call<'_>, family: i32, kind: i32, protocol: i32) -> SysResult {
-    let ((kind, flags), pid) = (check_type(family, kind, protocol)?, call.pid());
+    let flags = kind & OPEN_FLAGS;
+    let kind = check_type(family, kind, protocol)?;
+    let pid = call.pid();
     call.check_descriptors(1)?;
     let socket = call.kernel.net.create(call.here, pid, family, kind);
     Ok(call.kernel.open_socket(call.here, socket, flags) as usize)
@@ -135,11 +143,14 @@ pub(super) fn socketpair(
     protocol: i32,
     fds: Addr,
 ) -> SysResult {
-    let ((kind, flags), pid) = (check_type(family, kind, protocol)?, call.pid());
+    let flags = kind & OPEN_FLAGS;
+    let kind = check_type(family, kind, protocol)?;
+    let pid = call.pid();
     if family != libc::AF_UNIX {
         return fail(libc::EOPNOTSUPP);
     }
     call.check_descriptors(2)?;
+
     let ends = [(); 2].map(|()| call.kernel.net.create(call.here, pid, family, kind));
     call.kernel.net.pair(ends[0], ends[1]);
     let [first, second] = ends.map(|end| call.kernel.open_socket(call.here, end, flags));
@@ -183,9 +194,12 @@ pub(super) fn accept4(
         call.check_descriptors(1)?;
         let result = call.kernel.accept(open.socket, open.receiving.blocking);
         let (socket, peer) = open.receiving.retry(call, result)?;
-        if !address.is_null() {
-            address::write(call, open, Some(&peer), address, len)
-                .inspect_err(|_| call.kernel.close_socket(socket))?;
+        // As on Linux, the connection is lost if its address cannot be written.
+        if !address.is_null()
+            && let Err(error) = address::write(call, open, Some(&peer), address, len)
+        {
+            call.kernel.close_socket(socket);
+            return Err(error.into());
         }
         Ok(call.kernel.open_socket(call.here, socket, flags) as usize)
     })
@@ -201,6 +215,7 @@ pub(super) fn connect(call: &mut Call<'_>, fd: i32, address: Addr, len: u32) -> 
             result = call.kernel.connect(open.socket, &address);
         }
         match result {
+            // After `SO_SNDTIMEO`, the error says whether this call has started the handshake.
             Err(Errno(libc::EALREADY)) if call.timed_out() => {
                 fail(if call.progress.done > 0 { libc::EINPROGRESS } else { libc::EALREADY })
             }

@@ -1,4 +1,8 @@
 //! The calls that send and receive.
+//!
+//! `net` never waits and fails with `EAGAIN`, which these handlers turn into blocking. A handler is
+//! called again when its thread wakes, so `call.progress.done` counts what it has transferred so
+//! far. Flags and errors are those of `send(2)` and `recv(2)`.
 
 use super::address::{self, Purpose};
 use super::control::{self, Writer};
@@ -41,6 +45,7 @@ impl MessageHeader {
     }
 }
 
+/// Applies `MSG_DONTWAIT`.
 fn with_flags(wait: Wait, flags: i32) -> Wait {
     Wait { blocking: wait.blocking && flags & MSG_DONTWAIT == 0, ..wait }
 }
@@ -56,7 +61,8 @@ fn defer(call: &mut Call<'_>, open: Open, error: Errno) {
 fn destination(
     call: &mut Call<'_>,
     open: Open,
-    (to, len): (Addr, u32),
+    to: Addr,
+    len: u32,
     flags: i32,
 ) -> SysResult<Option<Address>> {
     match (open.socket, open.kind) {
@@ -119,6 +125,7 @@ fn send_label(
     call.kernel.label_send(&payload.take(LABELED_LEN).unwrap_or_default(), destination)
 }
 
+/// Sends a message or the bytes of a stream. Every call that sends ends up here.
 fn send(
     call: &mut Call<'_>,
     open: Open,
@@ -130,29 +137,36 @@ fn send(
     check_send_flags(open.socket, flags)?;
     match open.socket {
         Socket::Netlink(id) => {
+            /// The part of the send buffer that Linux keeps from a netlink message.
+            const RESERVED: usize = 32;
             let capacity = call.kernel.net.common(open.socket).options.send_buffer;
-            if payload.len() > capacity.unwrap_or(DEFAULT_BUFFER) - 32 {
+            if payload.len() > capacity.unwrap_or(DEFAULT_BUFFER) - RESERVED {
                 return fail(libc::EMSGSIZE);
             }
             return netlink::send(call, id, &payload.take(payload.len())?).map(|()| payload.len());
         }
+        // Faults are placed only at the sends that could leave the machine.
         Socket::Unix(_) => {}
         Socket::Tcp(_) | Socket::Udp(_) => {
             call.enter_labeled(Syscall::Send, |call| send_label(call, open, payload, to.as_ref()))?;
         }
     }
+
     let wait = with_flags(open.sending, flags);
     ancillary.has_more = flags & libc::MSG_MORE != 0;
     if open.kind != libc::SOCK_STREAM {
         let result = call.kernel.send(open.socket, payload, to.as_ref(), &ancillary);
         return wait.retry(call, result);
     }
+
+    // On a stream, only `MSG_FASTOPEN` has a destination.
     if let Some(to) = to {
         fast_open(call, open, &to, wait)?;
     }
     write_all(call, wait, payload, |call, rest| match call.progress.done {
         0 => call.kernel.send(open.socket, rest, None, &ancillary),
         _ => {
+            // Descriptors travel only with the first part.
             ancillary.rights.clear();
             let result = call.kernel.send(open.socket, rest, None, &ancillary);
             result.inspect_err(|error| defer(call, open, *error))
@@ -175,8 +189,8 @@ pub(in crate::syscall) fn sendto(
     to_len: u32,
 ) -> SysResult {
     with_socket(call, fd, |call, open| {
-        let (buffers, to) =
-            (Buffers::single(buffer, len), destination(call, open, (to, to_len), flags)?);
+        let buffers = Buffers::single(buffer, len);
+        let to = destination(call, open, to, to_len, flags)?;
         send(call, open, Payload::new(call.memory, &buffers), to, Ancillary::default(), flags)
     })
 }
@@ -185,7 +199,7 @@ fn send_message(call: &mut Call<'_>, open: Open, header: Addr, flags: i32) -> Sy
     let header: MessageHeader = call.memory.get(header)?;
     let buffers = header.buffers(call)?;
     let ancillary = control::read(call, open, header.control, header.control_len)?;
-    let to = destination(call, open, (header.name, header.name_len), flags)?;
+    let to = destination(call, open, header.name, header.name_len, flags)?;
     send(call, open, Payload::new(call.memory, &buffers), to, ancillary, flags)
 }
 
@@ -222,6 +236,7 @@ struct Receipt {
     from: Option<Address>,
 }
 
+/// Receives into `buffers` and `control`. Every call that receives ends up here.
 fn receive(
     call: &mut Call<'_>,
     open: Open,
@@ -239,21 +254,27 @@ fn receive(
     if flags & MSG_ERRQUEUE != 0 && is_inet {
         return receive_error(call, open, buffers, control);
     }
-    let (wait, peek) = (with_flags(open.receiving, flags), flags & MSG_PEEK != 0);
+
+    let wait = with_flags(open.receiving, flags);
+    let peek = flags & MSG_PEEK != 0;
     let cloexec = flags & libc::MSG_CMSG_CLOEXEC != 0;
     let read = Read { limit: buffers.len(), peek, blocking: wait.blocking };
     if open.kind == libc::SOCK_STREAM {
         return receive_stream(call, open, buffers, control, flags, read);
     }
+
     let result = call.kernel.receive(open.socket, read);
     let received = wait.retry(call, result)?;
     control.describe(call, open, &received.ancillary);
     control.install(call, &received.ancillary.rights, cloexec);
-    let (copied, full) = (buffers.scatter(call.memory, 0, &received.bytes)?, received.bytes.len());
+    let copied = buffers.scatter(call.memory, 0, &received.bytes)?;
+    let full = received.bytes.len();
     let len = if flags & MSG_TRUNC != 0 { full } else { copied };
     Ok(Receipt { len, flags: if copied < full { MSG_TRUNC } else { 0 }, from: received.from })
 }
 
+/// Reads from a stream until the call has its target: a full buffer with `MSG_WAITALL`, and
+/// otherwise `SO_RCVLOWAT` bytes, or one byte if it must not block.
 fn receive_stream(
     call: &mut Call<'_>,
     open: Open,
@@ -270,6 +291,7 @@ fn receive_stream(
         0 => 1,
         _ => read.limit,
     };
+
     let mut from = None;
     loop {
         let done = call.progress.done;
@@ -283,8 +305,13 @@ fn receive_stream(
                     return wait.interrupt(call, error).map(|len| Receipt { len, flags: 0, from });
                 }
             };
-        let (count, rights) = (received.bytes.len(), &received.ancillary.rights);
+
+        // The end of the stream completes a read too, and so do descriptors.
+        let count = received.bytes.len();
+        let rights = &received.ancillary.rights;
         let mut is_complete = count == 0 || done + count >= target || !rights.is_empty();
+        // A peek removes nothing, so it cannot collect its bytes in parts. It either waits until
+        // all of them are there, which only TCP does, or returns what there is.
         if read.peek && !is_complete {
             let ended = call.kernel.readiness(wait.file) & libc::EPOLLRDHUP as u32 != 0;
             is_complete = ended || !is_tcp || !wait.blocking || call.timed_out();
@@ -293,6 +320,7 @@ fn receive_stream(
             control.describe(call, open, &received.ancillary);
             control.install(call, rights, flags & libc::MSG_CMSG_CLOEXEC != 0);
         }
+
         // For TCP, `MSG_TRUNC` discards the bytes.
         if !is_tcp || flags & MSG_TRUNC == 0 {
             buffers.scatter(call.memory, done, &received.bytes)?;
@@ -304,7 +332,8 @@ fn receive_stream(
         if read.peek {
             return wait.retry(call, Err(WOULD_BLOCK));
         }
-        (call.progress.done, from) = (outcome.len, outcome.from);
+        call.progress.done = outcome.len;
+        from = outcome.from;
     }
 }
 
@@ -362,6 +391,8 @@ fn receive_message(call: &mut Call<'_>, open: Open, at: Addr, flags: i32) -> Sys
     if !control.bytes.is_empty() {
         call.memory.write(header.control, &control.bytes)?;
     }
+
+    // Linux returns `MSG_CMSG_CLOEXEC` in `msg_flags` if the call has it.
     let truncated = if control.truncated { libc::MSG_CTRUNC } else { 0 };
     let flags = outcome.flags | truncated | flags & libc::MSG_CMSG_CLOEXEC;
     call.memory.put(at.offset(offset_of!(libc::msghdr, msg_controllen)), &control.bytes.len())?;
@@ -417,6 +448,7 @@ fn each_message(
         let header = array.offset(call.progress.done * size_of::<libc::mmsghdr>());
         match transfer(call, header) {
             Ok(len) => call.memory.put(header.offset(MessageHeader::SIZE), &(len as u32))?,
+            // After one message, the call returns its count instead of an error.
             Err(Stop::Error(_)) if call.progress.done > 0 => break,
             Err(stop) => return Err(stop),
         }

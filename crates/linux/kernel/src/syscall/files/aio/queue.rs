@@ -1,8 +1,11 @@
 //! Decides which requests outlast `io_submit`, and runs their workers.
 //!
-//! As on ext4, those are syncs, direct writes that do not extend their file, and polls that have to
-//! wait. They are not ordered. For example, a sync that is submitted right after a direct write
-//! begins before that write has reached the file, and so does not make it durable.
+//! A *worker* is a simulated kernel thread, which carries out one request while its program runs
+//! on.
+//!
+//! As on ext4, syncs get a worker, as do direct writes that do not extend their file, and polls
+//! that have to wait. They are not ordered. For example, a sync that is submitted right after a
+//! direct write begins before that write has reached the file, and so does not make it durable.
 
 use super::{FDSYNC, FSYNC, POLL, PWRITE, PWRITEV, Transfer};
 use super::{check_no_wait, complete, polled_events, prepare_transfer};
@@ -34,7 +37,8 @@ pub(super) fn try_queue(call: &mut Call<'_>, request: Request) -> bool {
     true
 }
 
-/// Returns the work for a request, or `None` if it needs no worker.
+/// Returns the work for a request, or `None` if it needs no worker. A request with an error gets
+/// none either, because `io_submit` finds the same error when it carries the request out.
 fn plan(call: &mut Call<'_>, Request { iocb, file, .. }: &Request) -> Option<Work> {
     match iocb.opcode {
         POLL if polled_events(call, *file, iocb) == 0 => Some(Work::Poll { is_cancelled: false }),
