@@ -4,7 +4,7 @@ use crate::recorded::{Finding, NEVER_DRAINED, Pass, Shown};
 use crate::{Against, Refused, html, page, plan};
 use checkers::Verdict;
 use clap::Parser;
-use history::recorded::{Format, Kind, Misread, read};
+use history::recorded::{Format, Kind, Misread, Recorded, read};
 use history::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -183,15 +183,20 @@ impl Check {
     }
 }
 
+/// Returns whether a line belongs to a drain. Like the parser, this ignores letter case.
+fn is_drain(line: &Recorded<'_>) -> bool {
+    line.f.eq_ignore_ascii_case("drain")
+}
+
 /// Returns whether a line ends a drain with an unknown outcome, which any fault can cause.
 fn is_unfinished_drain(text: &str, number: usize) -> bool {
     let line = read(Format::Json, text).flatten().find(|line| line.line == number);
-    line.is_some_and(|line| line.f == "drain" && line.kind == Kind::Info)
+    line.is_some_and(|line| is_drain(&line) && line.kind == Kind::Info)
 }
 
 /// Returns whether a history's last drain did not complete.
 fn drain_failed(text: &str) -> bool {
-    let drains = read(Format::Json, text).flatten().filter(|line| line.f == "drain");
+    let drains = read(Format::Json, text).flatten().filter(is_drain);
     drains.last().is_some_and(|line| line.kind != Kind::Ok)
 }
 

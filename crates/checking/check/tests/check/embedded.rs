@@ -228,3 +228,19 @@ fn a_reading_that_shrinking_can_flip_changes_the_signature() {
         assert_ne!(signature(flags, long), signature(flags, short));
     }
 }
+
+#[test]
+fn a_drain_without_a_result_loses_nothing_in_any_letter_case() {
+    for drain in ["drain", "Drain"] {
+        for (end, reason) in [
+            ("fail", "the last drain failed"),
+            ("info", "a drain has no result, so it may have taken anything"),
+        ] {
+            let history = format!(
+                "enqueue 1 ok 1; enqueue 2 ok 2; dequeue null ok 1; {drain} null {end} null"
+            );
+            let Judgement { verdict, checked, .. } = judge("--checker total-queue", &history);
+            assert_eq!((verdict, checked), (Verdict::Holds, Err(reason.to_owned())), "{history}");
+        }
+    }
+}
