@@ -1,12 +1,28 @@
 //! Checks a history that a simulation holds in memory, as `tribunal test` does.
+//!
+//! `tribunal check` judges one history. A test judges many short ones, which faults and shrinking
+//! cut off anywhere, so one that proves nothing must not fail its case. Such a history is
+//! *unchecked*: its verdict is `Holds`, and [`Judgement::checked`] has the reason. The test reports
+//! that reason as an unknown verdict if its cases have not checked enough.
+//!
+//! A history can have several *readings*. If no key repeats, for example, each key may name an
+//! object or be the id of a request. Removing operations can change the reading that the parser
+//! picks. So a reading that was guessed goes into the anomaly's `place`, and thus its signature,
+//! which shrinking preserves.
+
+mod usage;
 
 use crate::recorded::{Finding, NEVER_DRAINED, Pass, Shown};
 use crate::{Against, Refused, html, page, plan};
 use checkers::Verdict;
 use clap::Parser;
 use history::recorded::{Format, Kind, Misread, Recorded, read};
-use history::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use usage::Usage;
+
+/// The reason why a history is unchecked, if the checker gives none.
+const NOTHING_DEPENDS: &str = "no operation returned a result that depends on another: read the \
+                               state at the end, and retry on errors";
 
 /// The verdict on a history, and a record of what was checked. Function names are in lower case.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -64,12 +80,31 @@ impl Check {
         }
         check.flags = shell_words::join(words);
         // Some flags are validated only when they are used.
-        let _empty = check.run("", &Pass::default()).map_err(|refused| refused.message)?;
+        let _empty = check.run("", Pass::default()).map_err(|refused| refused.message)?;
         Ok(check)
     }
 
-    fn run(&self, text: &str, pass: &Pass) -> Result<Result<plan::Judged, Misread>, Refused> {
-        plan::judge(String::new(), text.into(), &self.against, Vec::new(), 1, pass)
+    /// Runs the checker once, with the choices in `pass`. Fails if the flags are invalid.
+    fn run(&self, text: &str, pass: Pass) -> Result<Run, Refused> {
+        const THREADS: usize = 1;
+
+        let result =
+            plan::judge(String::new(), text.into(), &self.against, Vec::new(), THREADS, &pass)?;
+
+        // The parser has left its notes in the cells of `pass`.
+        Ok(Run {
+            result,
+            dropped_keys: pass.dropped_keys.get(),
+            guess: pass.guess.get(),
+            skipped_functions: pass.skipped.take(),
+            result_lines: pass.results.take(),
+        })
+    }
+
+    /// Like [`Self::run`], once [`Self::new`] has accepted the flags.
+    fn run_validated(&self, text: &str, pass: Pass) -> Run {
+        self.run(text, pass)
+            .unwrap_or_else(|refused| unreachable!("`new` accepted the flags: {}", refused.message))
     }
 
     /// Checks a history.
@@ -80,13 +115,15 @@ impl Check {
     /// # Errors
     /// The first line that the checker cannot read.
     pub fn judge(&self, text: &str) -> Result<Judgement, Misread> {
-        let pass = Pass { embedded: true, ..Pass::default() };
-        let mut judgement = self.judge_once(text, &pass)?;
-        if !pass.dropped_keys.get() {
+        let run = self.run_validated(text, Pass { embedded: true, ..Pass::default() });
+        let dropped_keys = run.dropped_keys;
+        let mut judgement = run.into_judgement(text)?;
+        if !dropped_keys {
             return Ok(judgement);
         }
-        // These workloads rarely have several objects, and often have request ids. The `place`
-        // changes the signature, so that shrinking cannot cross from one reading to the other.
+
+        // These workloads rarely have several objects, and often have request ids, so that reading
+        // alone decides.
         if self.against.checker.is_some_and(|checker| matches!(checker.name, "bank" | "unique-ids"))
         {
             if let Verdict::Violated(anomaly) = &mut judgement.verdict {
@@ -95,8 +132,9 @@ impl Check {
             }
             return Ok(judgement);
         }
+
         let pass = Pass { embedded: true, keys_are_objects: true, ..Pass::default() };
-        Ok(match self.judge_once(text, &pass) {
+        Ok(match self.run_validated(text, pass).into_judgement(text) {
             Ok(as_objects) => combine(as_objects, judgement),
             // The keys cannot name objects, for example because some operations have none.
             Err(_) => judgement,
@@ -124,51 +162,71 @@ impl Check {
         conditional.contains(&function)
     }
 
-    /// Returns whether the model requires a refusal of the last operation, which has this function.
-    /// In `text`, that operation succeeds. Only one without a result can be asked about that way.
+    /// Returns whether the model requires that the last operation, a call of `function`, is
+    /// refused.
+    ///
+    /// The caller makes up a success for that operation at the end of `text`. If that is a
+    /// violation, a refusal is correct, as for a `cas` that expects a value nobody wrote. This is
+    /// `false` for a function such as `dequeue`, because its success would need a made-up result.
     pub fn must_refuse(&self, function: &str, text: &str) -> bool {
         self.may_refuse(function)
             && matches!(function, "cas" | "acquire" | "release")
             && self.judge(text).is_ok_and(|finding| finding.verdict.is_violated())
     }
+}
 
-    /// Checks a history under one reading of its keys.
-    fn judge_once(&self, text: &str, pass: &Pass) -> Result<Judgement, Misread> {
-        let (plan::Checked { assumptions, labels, .. }, finding) = match self.run(text, pass) {
-            Ok(Err(misread)) if is_unfinished_drain(text, misread.line) => {
-                let checked =
-                    Err("a drain has no result, so it may have taken anything".to_owned());
-                let (operations, unjudged, assumptions, cited) = Default::default();
-                return Ok(Judgement {
-                    verdict: Verdict::Holds,
-                    checked,
-                    operations,
-                    unjudged,
-                    assumptions,
-                    cited,
-                });
+/// One run of the checker, with the parser's notes on how it read the history.
+struct Run {
+    /// The checker's result, or the first line that it cannot read.
+    result: Result<plan::Judged, Misread>,
+    /// Whether the keys were read as request ids, because none repeats.
+    dropped_keys: bool,
+    /// The name of another guess that the reading rests on, such as [`NEVER_DRAINED`].
+    guess: Option<&'static str>,
+    /// The functions that the checker ignores.
+    skipped_functions: BTreeSet<String>,
+    /// The completions that the checker took as a success or an observation.
+    result_lines: BTreeSet<usize>,
+}
+
+impl Run {
+    /// Converts the checker's result for the history in `text` to the verdict of a case.
+    fn into_judgement(self, text: &str) -> Result<Judgement, Misread> {
+        let (plan::Checked { assumptions, labels, .. }, finding) = match self.result {
+            Ok(judged) => judged,
+            // The parser refuses a drain with an unknown outcome, but any fault can cause one.
+            Err(misread) if is_unfinished_drain(text, misread.line) => {
+                return Ok(unchecked("a drain has no result, so it may have taken anything"));
             }
-            Ok(judged) => judged?,
-            Err(refused) => unreachable!("`new` accepted the flags: {}", refused.message),
+            Err(misread) => return Err(misread),
         };
-        let cited = cited(&finding);
+
+        let cited = cited_lines(&finding);
         let Finding { mut verdict, evidence, vacuous, latest, .. } = finding;
-        let mut checked = latest.map(|line| line as usize).ok_or_else(|| match &verdict {
-            Verdict::Unknown(reason) => reason.clone(),
-            _ => "no operation returned a result that depends on another: read the state at the \
-                 end, and retry on errors"
-                .to_owned(),
-        });
+        let mut checked = match (latest, &verdict) {
+            (Some(line), _) => Ok(line as usize),
+            (None, Verdict::Unknown(reason)) => Err(reason.clone()),
+            (None, _) => Err(NOTHING_DEPENDS.to_owned()),
+        };
+
         match &mut verdict {
+            // There was nothing to check, as when a partition has failed every read. Other cases
+            // may do better, so this one must not make the whole test unknown.
             Verdict::Unknown(_) if vacuous => verdict = Verdict::Holds,
-            Verdict::Violated(_)
-                if pass.guess.get() == Some(NEVER_DRAINED) && drain_failed(text) =>
-            {
-                (verdict, checked) = (Verdict::Holds, Err("the last drain failed".to_owned()));
+
+            // The checker takes an element for lost although the queue was never seen empty. After
+            // `enqueue 1` and a drain that fails, the 1 may well be still in the queue.
+            Verdict::Violated(_) if self.guess == Some(NEVER_DRAINED) && drain_failed(text) => {
+                verdict = Verdict::Holds;
+                checked = Err("the last drain failed".to_owned());
             }
+
             Verdict::Violated(anomaly) => {
-                checked = checked.or(Ok(cited.first().copied().unwrap_or(1)));
-                if let Some(guess) = pass.guess.get() {
+                // A violation shows that something was checked, even if the checker names no line.
+                if checked.is_err() {
+                    checked = Ok(cited.first().copied().unwrap_or(1));
+                }
+                if let Some(guess) = self.guess {
                     anomaly.place = guess.into();
                 }
                 if let Some(evidence) = &evidence {
@@ -176,10 +234,25 @@ impl Check {
                     anomaly.message += &format!("\n{}", details.trim_end());
                 }
             }
-            _ => {}
+
+            Verdict::Holds | Verdict::Unknown(_) => {}
         }
-        let (operations, unjudged) = functions(text, pass)?;
+
+        let Usage { operations, unjudged } =
+            Usage::of(text, &self.skipped_functions, &self.result_lines)?;
         Ok(Judgement { verdict, checked, operations, unjudged, assumptions, cited })
+    }
+}
+
+/// Returns the judgement of a history that the checker could not use at all.
+fn unchecked(reason: &str) -> Judgement {
+    Judgement {
+        verdict: Verdict::Holds,
+        checked: Err(reason.to_owned()),
+        operations: BTreeMap::new(),
+        unjudged: BTreeSet::new(),
+        assumptions: Vec::new(),
+        cited: Vec::new(),
     }
 }
 
@@ -188,7 +261,7 @@ fn is_drain(line: &Recorded<'_>) -> bool {
     line.f.eq_ignore_ascii_case("drain")
 }
 
-/// Returns whether a line ends a drain with an unknown outcome, which any fault can cause.
+/// Returns whether a line ends a drain with an unknown outcome.
 fn is_unfinished_drain(text: &str, number: usize) -> bool {
     let line = read(Format::Json, text).flatten().find(|line| line.line == number);
     line.is_some_and(|line| is_drain(&line) && line.kind == Kind::Info)
@@ -204,7 +277,9 @@ fn drain_failed(text: &str) -> bool {
 fn combine(mut objects: Judgement, ids: Judgement) -> Judgement {
     objects.assumptions.retain(|note| ids.assumptions.contains(note));
     objects.assumptions.push("no key repeats, so keys may name objects or requests".to_owned());
+
     match (&mut objects.verdict, ids.verdict) {
+        // The history is wrong whatever its keys mean.
         (Verdict::Violated(anomaly), Verdict::Violated(other)) => {
             anomaly.message += &format!("\n  If the keys are request ids instead: {other}");
             objects.cited.extend(ids.cited);
@@ -212,26 +287,36 @@ fn combine(mut objects: Judgement, ids: Judgement) -> Judgement {
             objects.cited.dedup();
             return objects;
         }
+
+        // A pass counts as checked only if both readings have checked something.
         (Verdict::Holds, Verdict::Holds) => objects.checked = ids.checked.and(objects.checked),
+
+        // The reading without a verdict may be the true one.
         (Verdict::Unknown(_), _) => {}
         (_, unknown @ Verdict::Unknown(_)) => objects.verdict = unknown,
-        _ => {
+
+        // The readings disagree, so the history is unchecked. If 1 is written with the key `a` and
+        // a read with the key `b` returns 1, that is correct for one register but not for two.
+        (Verdict::Holds, Verdict::Violated(_)) | (Verdict::Violated(_), Verdict::Holds) => {
             let reason = "the verdict depends on whether keys name objects or requests, so the \
                  check needs keys that repeat: use fewer keys";
-            (objects.verdict, objects.checked) = (Verdict::Holds, Err(reason.to_owned()));
+            objects.verdict = Verdict::Holds;
+            objects.checked = Err(reason.to_owned());
         }
     }
     Judgement { cited: Vec::new(), ..objects }
 }
 
 /// Returns [`Judgement::cited`].
-fn cited(finding: &Finding) -> Vec<usize> {
+fn cited_lines(finding: &Finding) -> Vec<usize> {
     if !finding.verdict.is_violated() {
         return Vec::new();
     }
+
     let mut lines: BTreeSet<_> = finding.cited.iter().map(|line| *line as usize).collect();
     if let Some(evidence) = &finding.evidence {
         lines.extend(html::evidence_lines(evidence));
+        // The message then also says "At line N the state could only be …".
         if let Shown::NoOrder(explanation) = &evidence.shown
             && explanation.core.len() > 1
             && explanation.core_from > 0
@@ -240,46 +325,4 @@ fn cited(finding: &Finding) -> Vec<usize> {
         }
     }
     lines.into_iter().collect()
-}
-
-type Operations = BTreeMap<usize, UsedLine>;
-
-/// Returns [`Judgement::operations`] and [`Judgement::unjudged`]. They come from the original
-/// lines, because the parser drops some operations and expands others.
-fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), Misread> {
-    let (skipped, results) = (pass.skipped.borrow(), pass.results.borrow());
-    let (mut operations, mut unjudged) = (Operations::new(), BTreeSet::new());
-    let mut arguments = BTreeMap::new();
-    for line in read(Format::Json, text) {
-        let line = line?;
-        if !line.process.is_client() {
-            continue;
-        }
-        let (f, invoked) = (line.f.to_ascii_lowercase(), line.kind == Kind::Invoke);
-        if !skipped.contains(&f) {
-            // Reads alone do not show that a transaction can commit.
-            let is_read = |step: &Value<'_>| match step {
-                Value::List(step) => step
-                    .first()
-                    .and_then(Value::name)
-                    .is_some_and(|name| name.trim_start_matches(':').starts_with('r')),
-                _ => false,
-            };
-            let only_reads = matches!(&line.value, Value::List(steps) if steps.iter().all(is_read));
-            let f = if f == "txn" && only_reads { "read-only txn".to_owned() } else { f };
-            // A refused `cas` is an observation, but does not show that one can succeed.
-            let result = line.value.pair().map_or(&line.value, |(_, result)| result);
-            let is_refused = f == "cas" && *result == Value::Bool(false);
-            let is_success = results.contains(&line.line) && !is_refused;
-            operations.insert(line.line, UsedLine { kind: f, is_success });
-        } else if invoked {
-            arguments.insert(line.process, line.value.canonical());
-        } else if line.kind == Kind::Ok
-            && line.value != Value::Nil
-            && arguments.get(&line.process) != Some(&line.value.canonical())
-        {
-            unjudged.insert(f);
-        }
-    }
-    Ok((operations, unjudged))
 }

@@ -103,18 +103,21 @@ pub fn run_from(
 /// If the file cannot be read or parsed, or the arguments conflict.
 pub fn run(arguments: &Arguments) -> Result<Said, Refused> {
     let Arguments { file, against, json, html } = arguments;
-    let (checked, finding, page) = match examine(file, against, html.is_some()) {
+    let Examined { checked, finding, page } = match examine(file, against, html.is_some()) {
+        // A check that is stopped, as at the memory limit, has an unknown verdict and is no error.
         Err(Refused { code: UNKNOWN, message }) => {
             let text = printable(&page::unchecked(file, &message, *json)).into_owned();
             return Ok(Said { code: UNKNOWN, text });
         }
         examined => examined?,
     };
-    let mut code = code(&finding.verdict);
+
+    let mut code = exit_code(&finding.verdict);
     let mut text = match json {
         true => format!("{}\n", page::json(&checked, &finding)),
         false => page::page(&checked, &finding),
     };
+
     if let Some((out, page)) = html.as_ref().zip(page) {
         match html_report::write(out, &page) {
             Ok(()) if *json => {}
@@ -135,34 +138,44 @@ pub fn run(arguments: &Arguments) -> Result<Said, Refused> {
 ///
 /// See [`run`].
 pub fn html(file: &str, against: &Against) -> Result<Said, Refused> {
-    let (_, finding, page) = examine(file, against, true)?;
-    Ok(Said { code: code(&finding.verdict), text: page.unwrap_or_default() })
+    let with_page = true;
+    let Examined { finding, page, .. } = examine(file, against, with_page)?;
+    Ok(Said { code: exit_code(&finding.verdict), text: page.unwrap_or_default() })
 }
 
-/// Finds, reads and checks a history within the memory limit. With `html`, also renders its page.
-fn examine(
-    path: &str,
-    against: &Against,
-    html: bool,
-) -> Result<(Checked, Finding, Option<String>), Refused> {
+/// A history that has been checked.
+struct Examined {
+    checked: Checked,
+    finding: Finding,
+    /// Its HTML page, if one was requested.
+    page: Option<String>,
+}
+
+/// Finds, reads and checks a history within the memory limit.
+fn examine(path: &str, against: &Against, with_page: bool) -> Result<Examined, Refused> {
     let store::Input { file, against, assumptions } = store::resolve(path, against)?;
     let limit = Limit::new(against.memory);
     let name = if file == "-" { STANDARD_INPUT.to_owned() } else { file.clone() };
     let exceeded = Refused { code: UNKNOWN, message: limit.exceeded() };
+
     let work = move || {
+        // A mistake in the flags is reported in preference to an unreadable file.
         let text = file::text(&file).map_err(|refused| plan::usage(&against).unwrap_or(refused))?;
-        if !html {
+
+        // Without a page, the check can own the text and need not keep it.
+        if !with_page {
             let (checked, finding) = plan::check(name, text.into(), &against, assumptions)?;
-            return Ok((checked, finding, None));
+            return Ok(Examined { checked, finding, page: None });
         }
         let (checked, finding) = plan::check(name, text.as_str().into(), &against, assumptions)?;
-        let page = shown_as_html(&checked, &finding, &text);
-        Ok((checked, finding, Some(page)))
+        let page = render_page(&checked, &finding, &text);
+        Ok(Examined { checked, finding, page: Some(page) })
     };
     limit.run(work).unwrap_or(Err(exceeded))
 }
 
-fn shown_as_html(checked: &Checked, finding: &Finding, text: &str) -> String {
+/// Renders a history's HTML page, which includes the command that repeats the check.
+fn render_page(checked: &Checked, finding: &Finding, text: &str) -> String {
     let format = if checked.sniffed { "" } else { &format!(" --format {}", checked.format.name()) };
     let Checked { file, against, settings, .. } = checked;
     let file = if *file == STANDARD_INPUT { "-" } else { &quoted(file) };
@@ -170,7 +183,7 @@ fn shown_as_html(checked: &Checked, finding: &Finding, text: &str) -> String {
     html_report::html(&html::data(checked, finding, &command, text))
 }
 
-fn code(verdict: &Verdict) -> u8 {
+fn exit_code(verdict: &Verdict) -> u8 {
     match verdict {
         Verdict::Holds => HOLDS,
         Verdict::Unknown(_) => UNKNOWN,

@@ -1,4 +1,8 @@
 //! Prints the verdict on a history, as text or JSON. Operations are named by their line numbers.
+//!
+//! A violation has one of two kinds of evidence. For linearizability, it is the *culprit*, the
+//! first operation that no order explains, with a *core* of operations that show why. For
+//! isolation, it is a list of *witnesses*, each an instance of a phenomenon such as write skew.
 
 use crate::labels::Labels;
 use crate::plan::Checked;
@@ -15,10 +19,10 @@ const MAX_VALUE: usize = 200;
 const JSON_VERSION: u32 = 1;
 
 /// The maximum number of operations in the text report. JSON has all of them.
-const OPERATIONS: usize = 16;
+const MAX_OPERATIONS: usize = 16;
 
 /// The maximum number of isolation anomalies to print.
-const WITNESSES: usize = 3;
+const MAX_WITNESSES: usize = 3;
 
 /// Formats the text report: the verdict, its evidence and the method.
 pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
@@ -33,14 +37,15 @@ pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
         }
         _ => format!("{file}   {verdict}\n"),
     };
-    let found = if *sniffed { " (detected)" } else { "" };
-    let plural = |count: &usize| if *count == 1 { "" } else { "s" };
-    let (s, of_answers) = (plural(operations), plural(constrained));
+
+    let detected = if *sniffed { " (detected)" } else { "" };
+    let operations = format_count(*operations, "operation");
+    let results = format_count(*constrained, "result");
     text.push_str(&format!(
-        "  read     {operations} operation{s}, {unknown} of unknown outcome, {constrained} \
-         result{of_answers} that could have been wrong\n"
+        "  read     {operations}, {unknown} of unknown outcome, {results} that could have been \
+         wrong\n"
     ));
-    text.push_str(&format!("  as       --format {}{found} {against}\n", format.name()));
+    text.push_str(&format!("  as       --format {}{detected} {against}\n", format.name()));
     for assumption in assumptions {
         text.push_str(&format!("  assumed  {assumption}\n"));
     }
@@ -55,11 +60,16 @@ pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
     text
 }
 
+/// Formats a count with its noun, as in `1 result` or `2 results`.
+fn format_count(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// Formats the evidence of a violation.
 pub(super) fn details(evidence: &Evidence, labels: &Labels) -> String {
     match &evidence.shown {
-        Shown::NoOrder(explanation) => no_order(explanation, evidence, labels),
-        Shown::Phenomena(witnesses, standing) => phenomena(witnesses, standing, evidence),
+        Shown::NoOrder(explanation) => explain_no_order(explanation, evidence, labels),
+        Shown::Phenomena(witnesses, standing) => format_phenomena(witnesses, standing, evidence),
     }
 }
 
@@ -68,26 +78,27 @@ pub(super) fn unchecked(file: &str, reason: &str, as_json: bool) -> String {
     if !as_json {
         return format!("{file}   UNKNOWN   {reason}\n");
     }
-    let (version, verdict) = (JSON_VERSION, "unknown");
     let report = json!({
-        "version": version, "kind": "check", "file": file, "verdict": verdict, "reason": reason,
+        "version": JSON_VERSION, "kind": "check", "file": file, "verdict": "unknown",
+        "reason": reason,
     });
     format!("{report}\n")
 }
 
 /// Formats an operation with its line numbers.
-fn told(told: &OperationText, evidence: &Evidence, labels: &Labels) -> String {
-    let OperationText { op, ret, actor, invoked, completed, .. } = told;
+fn format_operation(operation: &OperationText, evidence: &Evidence, labels: &Labels) -> String {
+    let OperationText { op, ret, actor, invoked, completed, .. } = operation;
     let answer = match (ret, completed) {
         (Some(ret), Some(_)) => format!("-> {}", clip(ret, MAX_VALUE)),
         _ => "-> unknown".to_owned(),
     };
-    let lines = lines(evidence.line(*invoked), completed.map(|event| evidence.line(event)));
+    let lines = format_lines(evidence.line(*invoked), completed.map(|event| evidence.line(event)));
     let client = labels.name(*actor, evidence.line(*invoked));
     format!("{lines:<16} {client}  {} {answer}", clip(op, MAX_VALUE))
 }
 
-fn lines(begin: u32, end: Option<u32>) -> String {
+/// Formats the lines of an invocation and of its completion, if there is one.
+fn format_lines(begin: u32, end: Option<u32>) -> String {
     match end {
         Some(end) if end == begin => format!("line {begin}"),
         Some(end) => format!("lines {begin}..{end}"),
@@ -95,7 +106,8 @@ fn lines(begin: u32, end: Option<u32>) -> String {
     }
 }
 
-fn or(states: &[String]) -> String {
+/// Joins states as in `1, 2 or 3`.
+fn join_with_or(states: &[String]) -> String {
     match states {
         [] => "nothing".to_owned(),
         [one] => one.clone(),
@@ -104,35 +116,43 @@ fn or(states: &[String]) -> String {
 }
 
 /// Explains why the operations cannot be linearized.
-fn no_order(explanation: &Explanation, evidence: &Evidence, labels: &Labels) -> String {
+fn explain_no_order(explanation: &Explanation, evidence: &Evidence, labels: &Labels) -> String {
     let Explanation { culprit, prefix, states, ended_by, core, core_from, states_before, .. } =
         explanation;
-    let mut text =
-        format!("  No order explains this operation:\n    {}\n", told(culprit, evidence, labels));
+    let mut text = format!(
+        "  No order explains this operation:\n    {}\n",
+        format_operation(culprit, evidence, labels)
+    );
     if let Some(reason) = &explanation.reason {
         text.push_str(&format!("  {reason}.\n"));
     }
     if !states.is_empty() {
-        text.push_str(&format!("  While it ran the state could only be {}.\n", or(states)));
+        text.push_str(&format!(
+            "  While it ran the state could only be {}.\n",
+            join_with_or(states)
+        ));
     }
     if let Some(end) = ended_by {
-        let end = told(end, evidence, labels);
+        let end = format_operation(end, evidence, labels);
         text.push_str(&format!("  It was possible until this had completed:\n    {end}\n"));
     } else if !states.is_empty() {
         text.push_str("  No state ever allowed it.\n");
     }
+
     // `prefix` is the number of valid events, so it indexes the culprit's completion.
     let end = evidence.line(*prefix as u32);
     text.push_str(&format!("  The history is valid before line {end}.\n"));
+
     // `core` holds the operations that demonstrate the violation. If that is only the culprit,
     // listing it again adds nothing.
-    if let [_, _, ..] = core.as_slice() {
+    if core.len() > 1 {
         if *core_from > 0 {
             let line = evidence.line(*core_from as u32);
-            let states = or(states_before);
+            let states = join_with_or(states_before);
             text.push_str(&format!("  At line {line} the state could only be {states}. Then:\n"));
         }
-        let left_out = core.len().saturating_sub(OPERATIONS);
+
+        let left_out = core.len().saturating_sub(MAX_OPERATIONS);
         text.push_str(&match (explanation.minimal, left_out) {
             (true, 0) => {
                 "  The violation needs each of these, whatever the others did:\n".to_owned()
@@ -142,45 +162,57 @@ fn no_order(explanation: &Explanation, evidence: &Evidence, labels: &Labels) -> 
             (false, n) => format!("  These and {n} earlier operations show the violation:\n"),
         });
         for operation in &core[left_out..] {
-            text.push_str(&format!("    {}\n", told(operation, evidence, labels)));
+            text.push_str(&format!("    {}\n", format_operation(operation, evidence, labels)));
         }
     }
     text
 }
 
 /// Formats the isolation anomalies and the levels that they violate.
-fn phenomena(witnesses: &[Witness], standing: &Standing, evidence: &Evidence) -> String {
+fn format_phenomena(witnesses: &[Witness], standing: &Standing, evidence: &Evidence) -> String {
     let mut text = String::new();
-    for witness in witnesses.iter().take(WITNESSES) {
-        text.push_str(&format!("  {}\n", witness.phenomenon));
-        for named in &witness.transactions {
-            let (begin, end) = evidence.lines_of(named.op);
-            let (name, did, lines) = (&named.name, &named.did, lines(begin, end));
-            text.push_str(&format!("    {name:<3} {lines:<16} {did}\n"));
-        }
-        let last = witness.steps.len().saturating_sub(1);
-        for (number, step) in witness.steps.iter().enumerate() {
-            let (before, after, because) = (&step.before, &step.after, &step.because);
-            let (but, end) =
-                if number == last && last > 0 { ("But ", ": a contradiction") } else { ("", "") };
-            text.push_str(&format!("    {but}{before} < {after}, because {because}{end}.\n"));
-        }
-        if !witness.message.is_empty() {
-            text.push_str(&format!("    {}.\n", witness.message));
-        }
+    for witness in witnesses.iter().take(MAX_WITNESSES) {
+        text.push_str(&format_witness(witness, evidence));
     }
-    if let Some(more) = witnesses.len().checked_sub(WITNESSES).filter(|more| *more > 0) {
+    if witnesses.len() > MAX_WITNESSES {
+        let more = witnesses.len() - MAX_WITNESSES;
         text.push_str(&format!("  and {more} more, which --json lists\n"));
     }
-    text.push_str(&format!("  holds    {}\n", levels(&standing.holds)));
-    text.push_str(&format!("  violates {}\n", levels(&standing.violated)));
+
+    text.push_str(&format!("  holds    {}\n", format_levels(&standing.holds)));
+    text.push_str(&format!("  violates {}\n", format_levels(&standing.violated)));
     if !standing.unknown.is_empty() {
-        text.push_str(&format!("  unknown  {}\n", levels(&standing.unknown)));
+        text.push_str(&format!("  unknown  {}\n", format_levels(&standing.unknown)));
     }
     text
 }
 
-fn levels(levels: &[Level]) -> String {
+/// Formats one anomaly: its transactions, and the steps that order them.
+fn format_witness(witness: &Witness, evidence: &Evidence) -> String {
+    let mut text = format!("  {}\n", witness.phenomenon);
+    for named in &witness.transactions {
+        let (begin, end) = evidence.lines_of(named.op);
+        let lines = format_lines(begin, end);
+        text.push_str(&format!("    {:<3} {lines:<16} {}\n", named.name, named.did));
+    }
+
+    for (index, step) in witness.steps.iter().enumerate() {
+        let claim = format!("{} < {}, because {}", step.before, step.after, step.because);
+        let closes_cycle = index > 0 && index + 1 == witness.steps.len();
+        if closes_cycle {
+            text.push_str(&format!("    But {claim}: a contradiction.\n"));
+        } else {
+            text.push_str(&format!("    {claim}.\n"));
+        }
+    }
+
+    if !witness.message.is_empty() {
+        text.push_str(&format!("    {}.\n", witness.message));
+    }
+    text
+}
+
+fn format_levels(levels: &[Level]) -> String {
     if levels.is_empty() {
         return "no level".to_owned();
     }
@@ -189,10 +221,11 @@ fn levels(levels: &[Level]) -> String {
 
 /// Returns the report as JSON.
 pub(super) fn json(checked: &Checked, finding: &Finding) -> Value {
-    let (verdict, reason, anomaly) = match &finding.verdict {
-        Verdict::Holds => ("holds", None, None),
-        Verdict::Unknown(reason) => ("unknown", Some(reason), None),
-        Verdict::Violated(anomaly) => ("violated", None, Some(anomaly)),
+    let anomaly = finding.verdict.anomaly();
+    let (verdict, reason) = match &finding.verdict {
+        Verdict::Holds => ("holds", None),
+        Verdict::Unknown(reason) => ("unknown", Some(reason)),
+        Verdict::Violated(_) => ("violated", None),
     };
     json!({
         "version": JSON_VERSION,
@@ -217,14 +250,14 @@ pub(super) fn json(checked: &Checked, finding: &Finding) -> Value {
 fn evidence_json(evidence: &Evidence) -> Value {
     match &evidence.shown {
         Shown::NoOrder(explanation) => {
-            let told = |told: &OperationText| told_json(told, evidence);
-            let core: Vec<Value> = explanation.core.iter().map(told).collect();
+            let to_json = |operation: &OperationText| operation_json(operation, evidence);
+            let core: Vec<Value> = explanation.core.iter().map(to_json).collect();
             json!({
                 "no_order": {
-                    "culprit": told(&explanation.culprit),
+                    "culprit": to_json(&explanation.culprit),
                     "right_before_line": evidence.line(explanation.prefix as u32),
                     "states": explanation.states,
-                    "ended_by": explanation.ended_by.as_ref().map(told),
+                    "ended_by": explanation.ended_by.as_ref().map(to_json),
                     "core": core,
                     "core_from_line": evidence.line(explanation.core_from as u32),
                     "states_before": explanation.states_before,
@@ -241,12 +274,13 @@ fn evidence_json(evidence: &Evidence) -> Value {
     }
 }
 
-fn told_json(told: &OperationText, evidence: &Evidence) -> Value {
+fn operation_json(operation: &OperationText, evidence: &Evidence) -> Value {
+    let end = operation.completed.map(|event| evidence.line(event));
     json!({
-        "by": told.actor.to_string(),
-        "op": told.op,
-        "ret": told.ret,
-        "lines": [evidence.line(told.invoked), told.completed.map(|event| evidence.line(event))],
+        "by": operation.actor.to_string(),
+        "op": operation.op,
+        "ret": operation.ret,
+        "lines": [evidence.line(operation.invoked), end],
     })
 }
 
