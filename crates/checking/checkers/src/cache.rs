@@ -40,11 +40,19 @@ pub struct Cache<C, K> {
     /// How long a version may still be read after its successor is committed. `None` means no
     /// bound.
     pub staleness: Option<Duration>,
-    /// The versions of each key with their commit times, in ascending order.
-    committed: BTreeMap<K, Vec<(u64, Duration)>>,
+    /// The commits of each key, in ascending order of their versions.
+    committed: BTreeMap<K, Vec<Commit>>,
+    /// The highest version of each key that each client has read or written.
     seen: BTreeMap<(C, K), u64>,
     /// The number of reads that returned a version other than 0.
     reads: u64,
+}
+
+/// A version, and the time at which the store committed it.
+#[derive(Clone, Copy, Debug)]
+struct Commit {
+    version: u64,
+    at: Duration,
 }
 
 impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Default for Cache<C, K> {
@@ -63,9 +71,9 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
     /// in ascending order.
     pub fn committed(&mut self, key: K, version: u64, at: Duration) {
         let versions = self.committed.entry(key).or_default();
-        let place = versions.partition_point(|(other, _)| *other < version);
-        if versions.get(place).is_none_or(|(other, _)| *other != version) {
-            versions.insert(place, (version, at));
+        let place = versions.partition_point(|commit| commit.version < version);
+        if versions.get(place).is_none_or(|commit| commit.version != version) {
+            versions.insert(place, Commit { version, at });
         }
     }
 
@@ -82,38 +90,19 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
     ///
     /// `newer than the store`, `phantom version`, `version went back` or `too stale`.
     pub fn read(&mut self, client: C, key: K, version: u64, began: Duration) -> Judged {
-        let versions = self.committed.get(&key).map_or(&[][..], Vec::as_slice);
-        let place = versions.partition_point(|(other, _)| *other < version);
-        let here = versions.get(place);
-        let successor = match here {
-            Some((other, _)) if *other == version => versions.get(place + 1),
-            Some(_) if version == 0 => here,
-            Some((next, _)) => {
-                let message = format!(
-                    "{client:?} read version {version} of {key:?}, but the store skipped that \
-                     version and committed {next}"
-                );
-                return Err(anomaly("phantom version", message));
-            }
-            None if version == 0 => None,
-            None => {
-                let newest = versions.last().map_or(0, |(version, _)| *version);
-                let message = format!(
-                    "{client:?} read version {version} of {key:?}, and the store was at {newest}"
-                );
-                return Err(anomaly("newer than the store", message));
-            }
-        };
-        if let (Some((next, at)), Some(bound)) = (successor, self.staleness)
-            && began > *at + bound
+        let successor = self.find_successor(&client, &key, version)?;
+        if let Some(Commit { version: next, at }) = successor
+            && let Some(bound) = self.staleness
+            && began > at + bound
         {
             let message = format!(
                 "{client:?} read version {version} of {key:?} {:?} after version {next} was \
                  committed, which exceeds the staleness bound of {bound:?}",
-                began - *at
+                began - at
             );
             return Err(anomaly("too stale", message));
         }
+
         self.reads += u64::from(version > 0);
         let name = (client, key);
         let before = self.seen.get(&name).copied().unwrap_or(0);
@@ -127,6 +116,38 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
         Ok(())
     }
 
+    /// Returns the commit that has superseded a version that `client` has read, if there is one.
+    /// Fails if the store has not committed that version.
+    fn find_successor(
+        &self,
+        client: &C,
+        key: &K,
+        version: u64,
+    ) -> Result<Option<Commit>, Box<Anomaly>> {
+        let commits = self.committed.get(key).map_or(&[][..], Vec::as_slice);
+        let place = commits.partition_point(|commit| commit.version < version);
+
+        match commits.get(place).copied() {
+            Some(commit) if commit.version == version => Ok(commits.get(place + 1).copied()),
+            // The initial value needs no commit, and the first commit supersedes it.
+            first if version == 0 => Ok(first),
+            Some(Commit { version: next, .. }) => {
+                let message = format!(
+                    "{client:?} read version {version} of {key:?}, but the store skipped that \
+                     version and committed {next}"
+                );
+                Err(anomaly("phantom version", message))
+            }
+            None => {
+                let newest = commits.last().map_or(0, |commit| commit.version);
+                let message = format!(
+                    "{client:?} read version {version} of {key:?}, and the store was at {newest}"
+                );
+                Err(anomaly("newer than the store", message))
+            }
+        }
+    }
+
     /// Checks the cached version of a key after all activity has stopped. `None` means that the
     /// cache has no entry, which is correct because the next read goes to the store.
     ///
@@ -135,7 +156,8 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
     /// `stale at rest` if the store has a different version.
     pub fn at_rest(&self, key: &K, cached: Option<u64>) -> Judged {
         let versions = self.committed.get(key);
-        let newest = versions.and_then(|versions| versions.last()).map_or(0, |(newest, _)| *newest);
+        let newest =
+            versions.and_then(|versions| versions.last()).map_or(0, |commit| commit.version);
         match cached.filter(|cached| *cached != newest) {
             None => Ok(()),
             Some(cached) => {

@@ -44,6 +44,7 @@ pub struct Ledger<A> {
     /// The minimum balance, or `None` to allow any overdraft.
     pub floor: Option<i64>,
     balances: BTreeMap<A, i64>,
+    /// The number of opening balances, all of which a snapshot must have.
     accounts: usize,
     total: i128,
     snapshots: u64,
@@ -117,7 +118,8 @@ impl<A: Ord + Debug> Ledger<A> {
         who: impl fmt::Display,
         balances: impl IntoIterator<Item = (B, i64)>,
     ) -> Judged {
-        let (mut accounts, mut sum) = (0, 0i128);
+        let mut accounts = 0;
+        let mut sum = 0i128;
         for (_, balance) in balances {
             accounts += 1;
             sum += i128::from(balance);
@@ -126,6 +128,7 @@ impl<A: Ord + Debug> Ledger<A> {
         if accounts == self.accounts && sum == self.total {
             return Ok(());
         }
+
         let expected = self.total;
         let message = if sum == self.total {
             format!("{who} read {accounts} accounts, expected {}", self.accounts)
@@ -161,6 +164,12 @@ struct Reservation {
     given_back: i64,
 }
 
+/// The amounts of a reservation that one event settles.
+struct Settlement {
+    kept: i64,
+    given_back: i64,
+}
+
 impl<I: Ord + Debug> Reservations<I> {
     /// Creates a checker with no reservations.
     pub fn new() -> Self {
@@ -192,7 +201,7 @@ impl<I: Ord + Debug> Reservations<I> {
     ///
     /// `more than reserved` if the amounts kept and given back exceed the reservation.
     pub fn kept(&mut self, id: I, amount: i64) -> Judged {
-        self.settle(id, amount, 0)
+        self.settle(id, Settlement { kept: amount, given_back: 0 })
     }
 
     /// Records that an amount of a reservation is released or refunded.
@@ -201,15 +210,17 @@ impl<I: Ord + Debug> Reservations<I> {
     ///
     /// `more than reserved`, as for [`kept`](Self::kept).
     pub fn given_back(&mut self, id: I, amount: i64) -> Judged {
-        self.settle(id, 0, amount)
+        self.settle(id, Settlement { kept: 0, given_back: amount })
     }
 
-    fn settle(&mut self, id: I, kept: i64, given_back: i64) -> Judged {
+    /// Adds to the settled amounts of a reservation, and checks that they stay within it.
+    fn settle(&mut self, id: I, Settlement { kept, given_back }: Settlement) -> Judged {
         let Some(open) = self.open.get_mut(&id) else {
             let settled = kept.saturating_add(given_back);
             let message = format!("{id:?} settled {settled} without a reservation");
             return Err(anomaly("more than reserved", message));
         };
+
         open.kept = open.kept.saturating_add(kept);
         open.given_back = open.given_back.saturating_add(given_back);
         let Reservation { reserved, kept, given_back } = *open;

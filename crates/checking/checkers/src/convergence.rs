@@ -84,6 +84,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
             let message = format!("{replica:?} stores {version:?} for {key:?}, which nobody wrote");
             return Err(anomaly("phantom version", message));
         }
+
         let (key, version) = named;
         let replicas = self.replicas.len();
         let stored = self.stored.entry(key.clone()).or_insert_with(|| vec![None; replicas]);
@@ -110,12 +111,16 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
             };
             let Some(first) = stored.first() else { continue };
             if let Some(place) = stored.iter().position(|version| version != first) {
-                let (one, other) = (&self.replicas[0], &self.replicas[place]);
-                let (here, there) = (has(first), has(&stored[place]));
+                let one = &self.replicas[0];
+                let other = &self.replicas[place];
+                let here = has(first);
+                let there = has(&stored[place]);
                 let message = format!("{one:?} has {here} for {key:?}, but {other:?} has {there}");
                 return Err(anomaly("diverged", message));
             }
         }
+
+        // The replicas agree by now, so the first stands for all.
         for (key, version) in &self.acknowledged {
             let agreed = self.stored.get(key).and_then(|stored| stored.first()?.as_ref());
             if agreed.is_none_or(|agreed| agreed < version) {

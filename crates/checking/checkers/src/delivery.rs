@@ -61,13 +61,21 @@ pub struct Delivery<M, L> {
 
 #[derive(Clone, Debug)]
 struct Message<L> {
-    /// The message's lane and its position in that lane.
-    place: Option<(L, u64)>,
+    /// `None` if the message may arrive in any order.
+    place: Option<Place<L>>,
     sent: bool,
     failed: bool,
     acknowledged: bool,
     delivered: u32,
+    /// Whether it is in the dead-letter queue.
     buried: bool,
+}
+
+/// A message's lane, and its position among that lane's sends.
+#[derive(Clone, Debug)]
+struct Place<L> {
+    lane: L,
+    position: u64,
 }
 
 impl<L> Default for Message<L> {
@@ -86,8 +94,15 @@ impl<L> Default for Message<L> {
 #[derive(Clone, Debug)]
 struct Lane<M> {
     sent: u64,
-    /// The delivered message that was sent last, with its position.
-    last: Option<(u64, M)>,
+    /// The delivered message that was sent last.
+    last: Option<Delivered<M>>,
+}
+
+/// A delivered message, and its position among its lane's sends.
+#[derive(Clone, Debug)]
+struct Delivered<M> {
+    message: M,
+    position: u64,
 }
 
 impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
@@ -111,13 +126,17 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         if self.messages.get(&message).is_some_and(|known| known.sent) {
             return;
         }
-        let place = lane.map(|lane| {
+
+        let mut place = None;
+        if let Some(lane) = lane {
             let state = self.lanes.entry(lane.clone()).or_insert(Lane { sent: 0, last: None });
             state.sent += 1;
-            (lane, state.sent)
-        });
+            place = Some(Place { lane, position: state.sent });
+        }
+
         let known = self.message(&message);
-        (known.sent, known.place) = (true, place);
+        known.sent = true;
+        known.place = place;
     }
 
     /// Records that a message was acknowledged to its sender, so it must be delivered.
@@ -149,6 +168,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         let once = self.once;
         let known = self.message(&message);
         known.delivered += 1;
+
         if !known.sent {
             return phantom(&message, "is delivered, but was never sent");
         }
@@ -159,17 +179,19 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
             let message = format!("{message:?} is delivered twice");
             return if once { Err(anomaly("duplicate", message)) } else { Ok(()) };
         }
-        let Some((lane, place)) = known.place.clone() else { return Ok(()) };
+
+        let Some(Place { lane, position }) = known.place.clone() else { return Ok(()) };
         let Some(state) = self.lanes.get_mut(&lane) else { return Ok(()) };
-        if let Some((last, before)) = &state.last
-            && *last > place
+        if let Some(last) = &state.last
+            && last.position > position
         {
             let message = format!(
-                "{message:?} is delivered after {before:?}, which was sent later in {lane:?}"
+                "{message:?} is delivered after {:?}, which was sent later in {lane:?}",
+                last.message
             );
             return Err(anomaly("reordered", message));
         }
-        state.last = Some((place, message));
+        state.last = Some(Delivered { message, position });
         Ok(())
     }
 
@@ -201,7 +223,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
     ///
     /// `lost` if an acknowledged message was not delivered.
     pub fn end(&self) -> Judged {
-        let lost = |m: &Message<L>| m.acknowledged && m.delivered == 0 && !m.buried;
+        let lost = |known: &Message<L>| known.acknowledged && known.delivered == 0 && !known.buried;
         match self.messages.iter().find(|(_, message)| lost(message)) {
             Some((message, _)) => {
                 let message = format!("{message:?} was acknowledged, but never delivered");

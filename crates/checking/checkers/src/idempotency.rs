@@ -128,6 +128,8 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
         };
         match (answer, &known.result) {
             (Answer::Undecided, _) => Ok(()),
+
+            // With two fingerprints, either may have reached the server first and bound the key.
             (Answer::Mismatch, _) if known.fingerprints.len() > 1 => Ok(()),
             (Answer::Mismatch, _) => {
                 let message = format!(
@@ -136,6 +138,8 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
                 );
                 Err(anomaly("mismatch without cause", message))
             }
+
+            // A failure is final, so it contradicts any result and any effect.
             (Answer::Failed, Some((_, result))) => {
                 let message = format!("{key:?} returned {result:?}, but later returned a failure");
                 Err(anomaly("unequal replies", message))
@@ -144,6 +148,9 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
                 known.failed = true;
                 if known.effects > 0 { failed_and_applied(&key) } else { Ok(()) }
             }
+
+            // The first result binds the key: each later one must have its fingerprint and its
+            // value.
             (Answer::Done(result), Some((bound, _))) if *bound != fingerprint => {
                 let message = format!(
                     "{key:?} is bound to fingerprint {bound:?}, but a request with \
@@ -174,7 +181,9 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
     /// `effect lost` if a request returned a result but has no effect.
     pub fn end(&self) -> Judged {
         for (key, known) in &self.keys {
-            if let (Some((_, result)), 0) = (&known.result, known.effects) {
+            if known.effects == 0
+                && let Some((_, result)) = &known.result
+            {
                 let message = format!("{key:?} returned {result:?}, but never took effect");
                 return Err(anomaly("effect lost", message));
             }

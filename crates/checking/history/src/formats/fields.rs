@@ -41,6 +41,14 @@ pub(crate) enum Role {
 
 const STANDARD_FIELDS: usize = Role::Index as usize + 1;
 
+/// The role of a field's name.
+#[derive(Clone, Copy)]
+pub(crate) struct Meaning {
+    pub(crate) role: Role,
+    /// Whether the name is the standard one for that role, and not an alias.
+    pub(crate) is_standard: bool,
+}
+
 /// The maximum number of notes about fields, so that many names cannot flood the output.
 const MAX_NOTES: usize = 32;
 
@@ -106,15 +114,15 @@ impl Role {
         })
     }
 
-    /// Returns the role of a field name, and whether the name is the standard one for that role.
-    /// The role does not depend on letter case, punctuation or a namespace.
-    pub(crate) fn of(name: &str) -> (Self, bool) {
+    /// Classifies a field name. Its role does not depend on letter case, punctuation or a
+    /// namespace.
+    pub(crate) fn of(name: &str) -> Meaning {
         let (namespace, name) = name.rsplit_once('/').unwrap_or(("", name));
         let letters = name.chars().filter(|c| c.is_alphanumeric());
         let name: String = letters.flat_map(char::to_lowercase).collect();
         match Self::standard(&name) {
-            Some(role) => (role, namespace.is_empty()),
-            None => (Self::alias(&name), false),
+            Some(role) => Meaning { role, is_standard: namespace.is_empty() },
+            None => Meaning { role: Self::alias(&name), is_standard: false },
         }
     }
 
@@ -197,16 +205,22 @@ impl<'a> Fields<'a> {
 /// Caches the role of each field name in one file, and tracks which names have already been
 /// reported as assumptions.
 pub(crate) struct Names {
-    roles: BTreeMap<String, (Role, bool)>,
+    roles: BTreeMap<String, Meaning>,
+    /// The aliases that have been reported as used.
     used: BTreeSet<String>,
+    /// The names that have been reported as ignored.
     ignored: BTreeSet<String>,
     assumptions: Assumptions,
 }
 
 impl Names {
     pub(crate) fn new(assumptions: Assumptions) -> Self {
-        let (used, ignored) = Default::default();
-        Self { roles: BTreeMap::new(), used, ignored, assumptions }
+        Self {
+            roles: BTreeMap::new(),
+            used: BTreeSet::new(),
+            ignored: BTreeSet::new(),
+            assumptions,
+        }
     }
 
     /// Groups a map's entries by role. A standard field may be repeated only with the same value.
@@ -220,11 +234,12 @@ impl Names {
                 Value::Word(name) | Value::Text(name) => name,
                 name => Cow::Owned(name.to_string()),
             };
-            let (role, standard) = match Role::standard(&name) {
-                Some(role) => (role, true),
-                None => self.role(&name),
+            let Meaning { role, is_standard } = match Role::standard(&name) {
+                Some(role) => Meaning { role, is_standard: true },
+                None => self.classify(&name),
             };
-            if standard {
+
+            if is_standard {
                 match &mut fields.standard[role as usize] {
                     Some(first) if *first != value => {
                         let found = format!("`{}` twice", start_of(&name));
@@ -239,7 +254,8 @@ impl Names {
         Ok(())
     }
 
-    fn role(&mut self, name: &str) -> (Role, bool) {
+    /// Like [`Role::of`], with a cache.
+    fn classify(&mut self, name: &str) -> Meaning {
         if let Some(known) = self.roles.get(name) {
             return *known;
         }
@@ -281,9 +297,10 @@ impl Names {
                 _ => found = Some(field),
             }
         }
+
         if let Some(Field { name, value, .. }) = &found
             && !value.is_nil()
-            && is_new(&mut self.used, name)
+            && insert_limited(&mut self.used, name)
         {
             self.assumptions.note(format!("`{}` {}", start_of(name), role.purpose()));
         }
@@ -292,7 +309,7 @@ impl Names {
 
     /// Reports, as an assumption, that the field `name` is ignored.
     pub(crate) fn ignore(&mut self, name: &str) {
-        if !self.used.contains(name) && is_new(&mut self.ignored, name) {
+        if !self.used.contains(name) && insert_limited(&mut self.ignored, name) {
             self.assumptions.note(match self.ignored.len() {
                 MAX_NOTES => "further unknown fields do not affect the verdict".to_owned(),
                 _ => format!("`{}` does not affect the verdict", start_of(name)),
@@ -302,7 +319,7 @@ impl Names {
 }
 
 /// Adds a name to a set of limited size, and returns whether it was added.
-fn is_new(names: &mut BTreeSet<String>, name: &str) -> bool {
+fn insert_limited(names: &mut BTreeSet<String>, name: &str) -> bool {
     names.len() < MAX_NOTES && !names.contains(name) && names.insert(name.to_owned())
 }
 

@@ -60,10 +60,10 @@ fn columns(line: &str, separator: u8) -> Option<Vec<Column<'_>>> {
     let header = reader(line, separator).into_records().next()?.ok()?;
     let column = |cell| {
         let name = name(cell);
-        let (role, standard) = Role::of(name);
+        let meaning = Role::of(name);
         // Borrow the name from the text, so that rows need not copy it.
         let name = line.find(name).map_or("?", |at| &line[at..at + name.len()]);
-        Column { name, role, standard }
+        Column { name, role: meaning.role, standard: meaning.is_standard }
     };
     let columns: Vec<Column<'_>> = header.iter().map(column).collect();
     let has = |role| columns.iter().any(|column| column.role == role);

@@ -7,6 +7,11 @@
 //!
 //! Equal UUIDs always mean the same thing. Equal numbers often do not, because each sequence starts
 //! at 1. So a number may refer to any row that has it, and one of those must fit.
+//!
+//! A *result* is a reply or a reading of the state, and its *model* is the same result in the
+//! serial run. An id is *own* if it numbers its row, as `id` does and `owner_id` does not. It is
+//! *old* if the state had it before any request. A *token* is a long opaque value, such as a Nano
+//! ID. The *targets* of an id are the ids of the rows to which it may refer.
 
 use super::renumbering::{Trend, field_of, number_in, value_of};
 use super::{Comparison, Effort};
@@ -23,20 +28,27 @@ use std::time::Duration;
 
 /// An id in more places, such as a tenant's in each row, would take quadratic time to follow.
 const MAX_PLACES: usize = 64;
-/// The shortest opaque value that counts as a reference, and the shortest that must not repeat.
-/// A shorter one may well name a process, which serves many requests.
+/// The shortest opaque value that counts as a reference.
 const MIN_TOKEN_LEN: usize = 8;
+/// The shortest token that must not repeat. A shorter one may well name a process, which serves
+/// many requests.
 const MIN_RANDOM_LEN: usize = 16;
+
+/// The longest id that is likely to equal another by chance, if both are drawn at random.
+const MAX_SHORT_ID_LEN: usize = 3;
 
 /// An id or a number in the model, with the word that stands for it in the case.
 pub(super) struct Occurrence<'a> {
     pub(super) comparison: &'a Comparison,
-    /// The index of that.
+    /// The index of `comparison` among the run's results.
     result: usize,
-    /// Its words on both sides, their values, and its first word in the model.
+    /// Its words in the model and in the case.
     pub(super) pair: Change,
+    /// Its value in the model, from [`value_of`].
     pub(super) model: u64,
+    /// Its value in the case.
     pub(super) actual: u64,
+    /// Its first word in the model.
     pub(super) word: &'a Word,
     /// See [`field_of`].
     pub(super) field: u64,
@@ -61,8 +73,16 @@ pub(super) struct Identities<'a> {
     by_value: FxHashMap<u64, BTreeMap<u64, usize>>,
     /// The values that the model has in each place.
     model_values: FxHashMap<u64, BTreeSet<u64>>,
-    /// Each value of the case with its place, and with whether the model's row there is old.
-    actual_values: FxHashSet<(u64, u64, bool)>,
+    actual_values: FxHashSet<ActualValue>,
+}
+
+/// A value that the case has in some place.
+#[derive(PartialEq, Eq, Hash)]
+struct ActualValue {
+    value: u64,
+    place: u64,
+    /// Whether the model's id there is old.
+    is_old: bool,
 }
 
 /// An id that no longer identifies what it did.
@@ -73,7 +93,15 @@ pub(super) struct Broken {
     pub(super) has_merged: bool,
 }
 
+impl Broken {
+    /// Creates the finding for an id that names the wrong row.
+    fn at(id: &Occurrence<'_>) -> Self {
+        Self { result: id.result, change: id.pair.clone(), has_merged: false }
+    }
+}
+
 impl Oracle<'_> {
+    /// Collects and indexes the ids in all results of one run.
     pub(super) fn identities<'a>(
         &self,
         comparisons: &[&'a Comparison],
@@ -88,33 +116,29 @@ impl Oracle<'_> {
     }
 
     /// Returns the ids that have merged, or else those that refer to the wrong row, in the results
-    /// that are right otherwise. Next to a wrong row, the pairing of ids means little.
+    /// that `is_right` accepts. In a result with another mistake, the ids may be paired wrongly.
     pub(super) fn broken_identities(
         &self,
         identities: &Identities<'_>,
         is_right: impl Fn(usize) -> bool,
         effort: Effort,
     ) -> Result<Vec<Broken>, Verdict> {
-        let broken = |id: &Occurrence<'_>, has_merged| Broken {
-            result: id.result,
-            change: id.pair.clone(),
-            has_merged,
-        };
         let ids = Vec::from_iter(identities.all.iter().filter(|id| is_right(id.result)));
 
         // Numbers that are drawn at random can be equal by chance.
-        let mut merged = merged(&ids);
+        let mut merged = find_merged(&ids);
         merged.retain(|id| id.is_identifier() || !self.learned.is_generated(id.word));
         let mut repeated = Vec::new();
         for id in merged {
             if !self.may_repeat(id, effort)? {
-                repeated.push(broken(id, true));
+                repeated.push(Broken { has_merged: true, ..Broken::at(id) });
             }
         }
         if !repeated.is_empty() {
             return Ok(repeated);
         }
 
+        // The key and the model's value of each reference that has changed, such as `order_id` 1.
         let renumbered = ids.iter().filter(|id| id.differs());
         let renumbered =
             BTreeSet::from_iter(renumbered.filter_map(|id| Some((id.name()?, id.model))));
@@ -125,7 +149,7 @@ impl Oracle<'_> {
             targets.retain(|target| is_right(target.result));
             let is_followed = id.name().is_some_and(|name| renumbered.contains(&(name, id.model)));
             if self.dangles(identities, id, &targets, is_followed, effort)? {
-                dangling.push(broken(id, false));
+                dangling.push(Broken::at(id));
             }
         }
         Ok(dangling)
@@ -172,6 +196,8 @@ impl Oracle<'_> {
         is_followed: bool,
         effort: Effort,
     ) -> Result<bool, Verdict> {
+        // Only new rows can be renumbered. The reference is intact if some target has its value in
+        // the case too. An old row is no such target if equal references have followed a new one.
         let has_new_target =
             targets.iter().any(|target| target.model == id.model && !target.is_old);
         let fits = |target: &&Occurrence<'_>| {
@@ -196,6 +222,7 @@ impl Oracle<'_> {
             || !id.is_old && self.shows(id, Trend::Advances, effort)?)
     }
 
+    /// Returns the ids and the changed numbers of one result, which has the index `result`.
     fn occurrences<'a>(
         &self,
         result: usize,
@@ -207,6 +234,8 @@ impl Oracle<'_> {
         let changed_slots: BTreeSet<u64> = changed_words.map(|word| word.field.slot).collect();
         let varies = |word: &Word| self.learned.slots.varying.contains(&word.field.slot);
 
+        // A row's outline is a hash of its data, without anything that may differ between runs.
+        // Rows with equal outlines share their places.
         let is_data = |word: &&Word| {
             let may_repeat_id = !word.is_whole_value && word.form != Form::Plain;
             word.id.is_none()
@@ -261,7 +290,8 @@ impl Oracle<'_> {
         };
         for (index, word) in model.output.words.iter().enumerate() {
             // Small ids that are drawn at random can be equal by chance.
-            let may_collide = word.bytes.len() <= 3 && self.learned.is_generated(word);
+            let may_collide =
+                word.bytes.len() <= MAX_SHORT_ID_LEN && self.learned.is_generated(word);
             let is_number = changed_slots.contains(&word.field.slot)
                 && number_in(model.output.spell(word)).is_some();
             if ((word.id.is_some() || is_number) && !may_collide || word.form.is_unique())
@@ -289,7 +319,11 @@ impl<'a> Identities<'a> {
         }
         if id.is_identifier() {
             self.by_value.entry(id.model).or_default().insert(id.place, index);
-            self.actual_values.insert((id.actual, id.place, id.is_old));
+            self.actual_values.insert(ActualValue {
+                value: id.actual,
+                place: id.place,
+                is_old: id.is_old,
+            });
         }
         self.model_values.entry(id.place).or_default().insert(id.model);
         self.all.push(id);
@@ -309,8 +343,8 @@ impl<'a> Identities<'a> {
         (model == actual || number.is_own()).then_some(number)
     }
 
-    /// Returns the ids to which one may refer in the model. References in equal rows are paired
-    /// arbitrarily too, so they pool their targets.
+    /// Returns the targets of `id` in the model. References in equal rows are paired arbitrarily
+    /// too, so they pool their targets.
     fn targets(&self, id: &Occurrence<'_>) -> Vec<&Occurrence<'a>> {
         let pooled = Some(&self.model_values[&id.place]).filter(|all| all.len() <= MAX_PLACES);
         let values = pooled.into_iter().flatten().filter(|value| **value != id.model);
@@ -320,9 +354,9 @@ impl<'a> Identities<'a> {
         others.map(|index| &self.all[*index]).filter(|other| id.may_refer_to(other)).collect()
     }
 
-    /// Returns whether the case has a value in place of an id, or of one in an equal row.
+    /// Returns whether the case has `value` where the model has `id`, or in an equal row.
     fn case_has(&self, id: &Occurrence<'_>, value: u64) -> bool {
-        self.actual_values.contains(&(value, id.place, id.is_old))
+        self.actual_values.contains(&ActualValue { value, place: id.place, is_old: id.is_old })
     }
 
     /// Returns the ids of the new rows that have a number's value in the model and in the case.
@@ -332,9 +366,10 @@ impl<'a> Identities<'a> {
         rows
     }
 
-    /// Returns whether all ids with these labels that equal one in the model do so in the case too.
+    /// Returns whether all new ids with these labels that equal `id` in the model do so in the
+    /// case.
     ///
-    /// A state must be among them. A reply alone may name a row that does not exist.
+    /// One of them must be in the state, because a reply alone may name a row that does not exist.
     pub(super) fn is_renamed_alike(&self, id: &Occurrence<'_>, labels: &BTreeSet<u64>) -> bool {
         let places = self.by_value.get(&id.model).into_iter().flat_map(BTreeMap::values);
         let mut namesakes = Vec::from_iter(places.map(|index| &self.all[*index]));
@@ -398,7 +433,8 @@ impl Occurrence<'_> {
         self.model != self.actual
     }
 
-    /// Returns whether it is more than a plain number.
+    /// Returns whether it is written like an id or is unique, unlike a plain number such as a
+    /// count.
     fn is_identifier(&self) -> bool {
         self.word.id.is_some() || self.is_unique
     }
@@ -418,6 +454,7 @@ impl Occurrence<'_> {
         words.all(|word| word.form != Form::Integer || word.hash == self.word.hash)
     }
 
+    /// Returns the hash of its key, such as `order_id`, unless it is an own id or a plain number.
     fn name(&self) -> Option<u64> {
         self.word.id.as_ref()?.name
     }
@@ -433,7 +470,7 @@ impl Occurrence<'_> {
         }
     }
 
-    /// Returns whether this may be a reference to another, if both have one value in the model.
+    /// Returns whether this id may refer to `target`, given that they are equal in the model.
     fn may_refer_to(&self, target: &Occurrence<'_>) -> bool {
         // A row without an `id` may be numbered by a key such as `order_id`, or by a link.
         let is_numbered = !target.word.field.table.has_own_id && target.field != self.field;
@@ -442,13 +479,16 @@ impl Occurrence<'_> {
 
         let [own, other] = [self.comparison, target.comparison].map(|result| &result.position);
         match (self.is_in_state(), target.is_in_state()) {
+            // Within one reading of the state, a reference such as `order_id` names a row.
             (true, true) => self.result == target.result && !self.is_own() && is_row,
+            // The state never refers to a reply.
             (true, false) => false,
-            // The initial state has a run of its own, which draws the tokens of a first reply.
+            // A reply refers only to a state that includes its request. The initial state is read
+            // in a run of its own, which draws the same tokens as a first reply.
             (false, true) => own.request_count <= other.request_count && (is_row || self.is_unique),
-            // A repeated request with an idempotency key gets the first one's id, and a reply may
-            // spell out its own.
+            // A plain number may repeat an id of the same reply.
             (false, false) if self.result == target.result => !self.is_identifier(),
+            // A repeated request with an idempotency key gets the first one's id.
             (false, false) => {
                 let has_same_path = self.word.field.slot == target.word.field.slot;
                 target.result < self.result && target.is_own() && has_same_path
@@ -457,8 +497,9 @@ impl Occurrence<'_> {
     }
 }
 
-/// Returns the ids that stand for several of the model's, in columns that have too few.
-fn merged<'o, 'a>(occurrences: &[&'o Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> {
+/// Returns the ids that have merged, as when the model has rooms 1 and 2, but the case has 1 and 1.
+/// Only a column with fewer distinct values than in the model counts.
+fn find_merged<'o, 'a>(occurrences: &[&'o Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> {
     let mut columns = BTreeMap::<u64, Vec<&Occurrence<'a>>>::new();
     for id in occurrences.iter().filter(|id| id.is_random || id.word.id.is_some() || !id.is_unique)
     {
@@ -467,6 +508,7 @@ fn merged<'o, 'a>(occurrences: &[&'o Occurrence<'a>]) -> Vec<&'o Occurrence<'a>>
 
     let mut merged = Vec::new();
     for column in columns.into_values() {
+        // For each value of the case, the model's values that it stands for.
         let mut meanings = FxHashMap::<u64, BTreeSet<u64>>::default();
         for id in &column {
             meanings.entry(id.actual).or_default().insert(id.model);

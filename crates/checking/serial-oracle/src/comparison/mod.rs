@@ -41,12 +41,16 @@ pub(crate) struct Comparison {
     pub(crate) wrong: Vec<Change>,
     /// Whether an id is wrong only in its relation to another.
     pub(crate) breaks_identity: bool,
-    /// Whether it repeats another, which no setting should accept.
+    /// Whether two different ids of the model are equal here, which no setting should accept.
     pub(crate) has_merged_ids: bool,
-    /// The model's variants, and the states before it. Each may cost a run, so they are lazy.
+    // Each of the remaining fields may cost a run, so they are filled on demand.
+    /// The model in each variant of its serial run.
     variants: [OnceCell<Other>; VARIANTS.len()],
+    /// The state after each smaller number of requests.
     earlier_states: Vec<OnceCell<Other>>,
+    /// For each of those states, the hashes of its words in a second reading.
     lasting_words: Vec<OnceCell<BTreeSet<u64>>>,
+    /// The trend of each field of numbers.
     trends: OnceCell<BTreeMap<u64, Trend>>,
 }
 
@@ -69,11 +73,13 @@ pub(crate) struct Circumstances {
     pub(crate) failed_requests: BTreeSet<usize>,
 }
 
+/// Whether a comparison may make further serial runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effort {
     /// Makes no further runs, and assumes that they would excuse each change that they can. That is
     /// enough to rule out an order, but not to accept one.
     Quick,
+    /// Makes the runs that show whether each excuse applies.
     Full,
 }
 
@@ -193,6 +199,7 @@ impl Oracle<'_> {
         Ok(comparison)
     }
 
+    /// Returns whether a change is generated or renumbered.
     fn has_excuse(
         &self,
         identities: &Identities<'_>,
@@ -295,6 +302,7 @@ impl Other {
     }
 }
 
+/// Returns whether a change only replaces words, none of which the user has listed in `exact`.
 fn is_excusable(comparison: &Comparison, change: &Change) -> bool {
     change.kind == ChangeKind::Words && !comparison.words_of(change).any(|word| word.field.is_exact)
 }

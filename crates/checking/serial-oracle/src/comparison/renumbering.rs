@@ -11,6 +11,8 @@
 //! A request that works only once, such as the purchase of the last lamp, shows no trend. The
 //! evidence is then a *draw*: its serial run adds an id to the state, and names it in the reply.
 //! That only excuses a gap which a failed attempt of this request can have left.
+//!
+//! The [parent module](super) defines *model*, and [`identity`](super::identity) *own* and *old*.
 
 use super::identity::{Identities, Occurrence};
 use super::{Circumstances, Comparison, Effort};
@@ -55,6 +57,7 @@ struct Number<'a> {
 }
 
 impl Initial {
+    /// Returns whether the state has had a UUID, a code or a token from the start.
     pub(super) fn has_name(&self, word: &Word) -> bool {
         self.names.contains(&word.hash)
     }
@@ -73,6 +76,7 @@ impl Initial {
 }
 
 impl Oracle<'_> {
+    /// Returns the ids of the state before any request. The first call reads that state.
     pub(crate) fn initial(&self) -> Result<&Initial, Verdict> {
         if let Some(known) = self.initial.get() {
             return Ok(known);
@@ -83,13 +87,16 @@ impl Oracle<'_> {
         for word in &output.words {
             if let Some(id) = &word.id {
                 initial.ids.entry(id.column).or_default().insert(value_of(output.spell(word)));
-                initial.own_columns.extend(id.is_own().then_some(id.column));
+                if id.is_own() {
+                    initial.own_columns.insert(id.column);
+                }
             }
             if word.form.is_unique() {
                 initial.names.insert(word.hash);
             }
         }
 
+        // A token that changes at each reading, such as a CSRF token, is not stored.
         if !initial.names.is_empty() {
             initial.names = &initial.names & &self.lasting_words(&[])?;
         }
@@ -110,6 +117,7 @@ impl Oracle<'_> {
         let Some([old, new]) = comparison.single_words(change) else { return Ok(false) };
 
         let initial = self.initial()?;
+        // Only new rows can be renumbered, so a change from or to an old id is a real difference.
         let is_initial = |output, word| initial.has_id(output, word) || initial.has_name(word);
         if is_initial(&model.output, old) || is_initial(&actual.output, new) {
             return Ok(false);
@@ -152,7 +160,8 @@ impl Oracle<'_> {
         Ok(false)
     }
 
-    /// Returns the [labels](Id::label) of the ids that a request draws where it does real work.
+    /// Returns the [labels](Id::label) of the ids that a request draws in its *context*: the serial
+    /// run in which it does real work, such as `add, pay` for `pay`.
     fn labels_drawn_by(&self, request: usize) -> Result<BTreeSet<u64>, Verdict> {
         let Some(context) = self.learned.context_of(request) else { return Ok(BTreeSet::new()) };
         let others = &context.order[..context.order.len() - 1];
@@ -160,11 +169,13 @@ impl Oracle<'_> {
         let after = self.reading_at(&self.state_after(&context.order))?.output;
         let reply = self.reading_at(&self.reply_after(others, request))?.output;
 
+        // The ids that the request adds to the state. In a row with an `id`, others are references.
         let old = numbers_of(&before);
         let old = BTreeSet::from_iter(old.iter().map(|number| (number.id.column, number.value)));
         let mut added = numbers_of(&after);
         added.retain(|new| !new.has_own_id && !old.contains(&(new.id.column, new.value)));
 
+        // Of those, keep the ones that its reply names too.
         let named = numbers_of(&reply);
         let mut labels = BTreeSet::new();
         for value in BTreeSet::from_iter(named.iter().map(|number| number.value)) {
@@ -182,6 +193,7 @@ impl Oracle<'_> {
         if self.replaces_number(id)? {
             return Ok(false);
         }
+        // An `id` in the state numbers its row, unless further rows repeat its value.
         if id.is_row_number() {
             return Ok(!self.shows(id, Trend::Repeats, effort)?);
         }
@@ -225,6 +237,8 @@ impl Oracle<'_> {
                 is_in_text || is_id || number.is_only_number()
             };
 
+            // If the row's id advances in a run twice as long, a reference to it advances too, but
+            // a quantity repeats. Without such evidence, the form of the number decides.
             let trend = self.trend(number)?;
             let row_advances = self.trend(row)? == Trend::Advances;
             let is_confirmed = row_advances && trend == Trend::Advances;
@@ -260,6 +274,7 @@ impl Oracle<'_> {
         Ok(effort == Effort::Full && self.trend(number)? == trend)
     }
 
+    /// Returns the trend of a number's field. The first call for a result repeats its requests.
     fn trend(&self, number: &Occurrence<'_>) -> Result<Trend, Verdict> {
         let Comparison { position, model, trends, .. } = number.comparison;
         if trends.get().is_none() {
@@ -277,6 +292,7 @@ impl Oracle<'_> {
     }
 }
 
+/// Returns the numeric ids of an output that may come from a sequence.
 fn numbers_of(output: &Output) -> Vec<Number<'_>> {
     let mut numbers = Vec::new();
     for word in output.words.iter().filter(|word| is_from_sequence(word)) {
@@ -321,7 +337,8 @@ fn compare_fields(before: &Output, after: &Output) -> BTreeMap<u64, Trend> {
     };
 
     let mut before = values_by_field(before);
-    let trend = |(field, values): (u64, Vec<u64>)| {
+    let mut trends = BTreeMap::new();
+    for (field, values) in values_by_field(after) {
         let old = before.remove(&field).unwrap_or_default();
         let distinct = BTreeSet::from_iter(&old);
         let trend = if values.iter().any(|value| !distinct.contains(value)) {
@@ -331,9 +348,9 @@ fn compare_fields(before: &Output, after: &Output) -> BTreeMap<u64, Trend> {
         } else {
             Trend::Stays
         };
-        (field, trend)
-    };
-    values_by_field(after).into_iter().map(trend).collect()
+        trends.insert(field, trend);
+    }
+    trends
 }
 
 /// Returns whether a word is an id that may have another value although all serial runs agree on
@@ -359,6 +376,7 @@ pub(super) fn value_of(text: &str) -> u64 {
 /// Identifies the numbers that mean the same: a column of ids, or else the numbers with one path
 /// that follow one word.
 pub(super) fn field_of(output: &Output, index: usize) -> u64 {
+    /// How many words before a number its label may be.
     const MAX_DISTANCE: usize = 4;
 
     let word = &output.words[index];
@@ -368,6 +386,6 @@ pub(super) fn field_of(output: &Output, index: usize) -> u64 {
 
     let mut before = output.words[..index].iter().rev().take(MAX_DISTANCE);
     let is_label = |other: &&Word| other.row == word.row && other.form == Form::Plain;
-    let label = before.find(is_label).filter(|_| !word.is_whole_value);
+    let label = if word.is_whole_value { None } else { before.find(is_label) };
     hash((word.field.slot, label.map(|label| label.hash)))
 }
