@@ -14,8 +14,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The debuggers to look for, in order. The wrappers add Rust's pretty-printers.
-const DEBUGGERS: [(&str, &str); 2] = [("gdb", "rust-gdb"), ("lldb", "rust-lldb")];
+/// The debuggers to look for, in order.
+const DEBUGGERS: [&str; 2] = ["gdb", "lldb"];
 
 /// Open a saved case in gdb or lldb, with local variables and no time limit
 #[derive(Args)]
@@ -38,6 +38,7 @@ pub(crate) struct Arguments {
     rest: Vec<OsString>,
 }
 
+/// Replaces this process with the debugger.
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let (saved, header) = cases::read(&arguments.repro)?;
     let path = saved.path;
@@ -58,6 +59,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     command.args(&arguments.rest).arg(if is_lldb { "--" } else { "--args" });
 
     match header.engine.as_deref() {
+        // A protocol's case runs on the heap engine, in this program itself.
         None => {
             repros::scenario(registry, name, &path)?;
             let package = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
@@ -67,6 +69,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             command.arg(build_program(&package, &arguments.with)?);
             command.args(["replay", "--once"]).arg(absolute);
         }
+        // Any other case runs in its test program.
         Some(_) if is_test => {
             let test = if unclaimed::is_of_system(&header) {
                 systems::of_case(&path, name)?
@@ -118,13 +121,16 @@ fn prepare_for_simulation(command: &mut Command, is_lldb: bool, stop: Option<Pre
 /// Whether the debugger can stop at the preemptions that a case lists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum PreemptionStop {
+    /// It can, at a breakpoint in the kernel.
     Possible,
+    /// It cannot, because the preempted thread is in another process.
     InProgram,
+    /// It cannot, because a preemption single-steps its thread.
     Stepped,
 }
 
 impl PreemptionStop {
-    /// Returns `None` if the case in this file lists none.
+    /// Reads the text of a saved case. Returns `None` if it lists no preemption.
     fn of(file: &str, is_program: bool) -> Option<Self> {
         let file: toml::Table = file.parse().ok()?;
         let nodes = file.get("case")?.get("nodes")?.as_array()?.iter();
@@ -160,14 +166,19 @@ impl PreemptionStop {
     }
 }
 
+/// Returns the first debugger that is installed.
 fn find_debugger() -> Result<String, Failure> {
-    let runs =
-        |name| Command::new(name).arg("--version").output().is_ok_and(|o| o.status.success());
-    let found = DEBUGGERS.into_iter().find(|(plain, _)| runs(*plain));
-    let found = found.map(|(plain, wrapper)| if runs(wrapper) { wrapper } else { plain });
-    found.map(str::to_owned).ok_or_else(|| {
-        Failure::file("neither gdb nor lldb is on PATH: install one, or name it with --debugger")
-    })
+    let runs = |name: &str| {
+        Command::new(name).arg("--version").output().is_ok_and(|output| output.status.success())
+    };
+    for debugger in DEBUGGERS {
+        if runs(debugger) {
+            // The wrapper adds Rust's pretty-printers.
+            let wrapper = format!("rust-{debugger}");
+            return Ok(if runs(&wrapper) { wrapper } else { debugger.to_owned() });
+        }
+    }
+    Err(Failure::file("neither gdb nor lldb is on PATH: install one, or name it with --debugger"))
 }
 
 /// Returns the cargo flags that compile `package` and the packages in `others` without optimization
@@ -175,9 +186,12 @@ fn find_debugger() -> Result<String, Failure> {
 /// rebuilt.
 fn debug_flags(package: &Path, others: &[String]) -> Result<Vec<String>, Failure> {
     let path = package.join("Cargo.toml");
-    let manifest = std::fs::read_to_string(&path).map_err(|e| Failure::unreadable(&path, &e))?;
+    let manifest =
+        std::fs::read_to_string(&path).map_err(|error| Failure::unreadable(&path, &error))?;
+    // If the manifest is invalid, cargo will say so when it builds the package.
     let manifest: toml::Table = manifest.parse().unwrap_or_default();
     let own = manifest.get("package").and_then(|package| package.get("name")?.as_str());
+
     let names = own.into_iter().chain(others.iter().map(String::as_str));
     let settings = names.flat_map(|name| {
         ["opt-level=0", "debug=2", "strip=false"]
@@ -195,12 +209,14 @@ fn build_program(package: &Path, others: &[String]) -> Result<PathBuf, Failure> 
         // The built-in scenarios are generic, and their code is instantiated in `registry`.
         others.extend(["protocols", "scenarios", "registry"].map(str::to_owned));
     }
+
     let mut command = Command::new("cargo");
     command.args(["build", "--bin"]).arg(name).args(invocation::feature_flags());
     command.args(debug_flags(package, &others)?).current_dir(package);
     let about = "this program with debug information";
     let built = cargo::run(&mut command, &mut progress::build_logger(about));
     let built = built.map_err(|error| rebuild::failure(about, &error))?;
+
     let executable = built.into_iter().rev().find_map(|artifact| artifact.executable);
     executable.map(PathBuf::from).ok_or_else(|| Failure::internal("cargo built no program"))
 }

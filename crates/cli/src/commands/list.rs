@@ -1,7 +1,7 @@
 //! `tribunal list`: lists the names that other commands accept.
 
 use crate::exit::{self, Failure};
-use crate::resolve::engines::engines;
+use crate::resolve::engines::{Entry, engines};
 use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::paste;
 use crate::terminal::print::print_line;
@@ -110,7 +110,7 @@ fn print_generic_bugs() -> Result<(), Failure> {
 
 fn print_engines() -> Result<(), Failure> {
     print_line("\nengines")?;
-    for (name, about, kinds) in engines() {
+    for Entry { name, about, kinds } in engines() {
         let availability =
             match name == REAL && cfg!(not(any(feature = "real", feature = "built-in"))) {
                 true => "; not in this build: enable the feature \"real\" of the crate tribunal",

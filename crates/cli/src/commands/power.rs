@@ -1,4 +1,7 @@
 //! `tribunal power`: measures how fast each strategy finds mutants.
+//!
+//! A *mutant* is a protocol with a planted bug, and a *campaign* is one search for it. Each
+//! scenario is also searched without a mutant, where any failure is a false alarm.
 
 mod measured;
 mod table;
@@ -56,79 +59,154 @@ pub(crate) struct Arguments {
 struct Row {
     name: String,
     about: String,
-    /// Each strategy's result, and its speed-up over random search.
-    results: Vec<(Measured, Option<SpeedUp>)>,
+    /// One result for each strategy, in the order of `--strategies`.
+    results: Vec<StrategyResult>,
 }
 
+/// How one strategy has done in a row.
+struct StrategyResult {
+    measured: Measured,
+    /// Its speed-up over random search, if the two can be compared.
+    speed: Option<SpeedUp>,
+}
+
+/// A scenario, and the mutants to plant in it.
+struct Target<'a> {
+    scenario: &'a dyn AnyScenario,
+    bugs: Vec<Mutant>,
+}
+
+/// One campaign to run.
+struct Task {
+    strategy: Strategy,
+    campaign: u32,
+    progress: Progress,
+}
+
+/// A campaign that has run.
+struct Finished {
+    report: Report,
+    cpu_time: Duration,
+}
+
+/// Runs the command, and returns its exit code.
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let holding =
-        || registry.iter().filter(|scenario| scenario.shape().expected == Expected::Holds);
-    let chosen: Vec<&dyn AnyScenario> = match &arguments.scenarios[..] {
-        [] => holding().map(|scenario| &**scenario).collect(),
-        names => names.iter().map(|name| find(registry, name)).collect::<Result<_, _>>()?,
-    };
-    if chosen.is_empty() {
+    let chosen = select_scenarios(registry, &arguments.scenarios)?;
+    let targets = Vec::from_iter(
+        chosen
+            .iter()
+            .map(|&scenario| Target { scenario, bugs: select_bugs(scenario, &arguments.mutants) }),
+    );
+    check_mutants(&targets, &arguments.mutants)?;
+    if targets.iter().any(Target::has_unbuilt_bug) {
+        reexec_with(Part::Copies, &chosen)?;
+    }
+
+    // Open the output now, so that a long run does not fail at its end.
+    let open = |path| Table::open(path, &arguments.strategies);
+    let table = arguments.table.as_deref().map(open).transpose()?;
+    let stop = progress::stop_on_interrupt()?;
+
+    let rows = measure_rows(&targets, arguments, &stop)?;
+    if !arguments.json {
+        print_summaries(&rows, &arguments.strategies)?;
+    }
+    if let Some(table) = table
+        && !rows.is_empty()
+    {
+        table.update(&rows)?;
+    }
+    Ok(exit_code(&rows, stop.load(Ordering::Relaxed)))
+}
+
+/// Returns the named scenarios, or else all that are expected to hold.
+fn select_scenarios<'a>(
+    registry: &'a Registry,
+    names: &[String],
+) -> Result<Vec<&'a dyn AnyScenario>, Failure> {
+    if !names.is_empty() {
+        return names.iter().map(|name| find(registry, name)).collect();
+    }
+
+    let holding = registry.iter().filter(|scenario| scenario.shape().expected == Expected::Holds);
+    let holding: Vec<&dyn AnyScenario> = holding.map(|scenario| &**scenario).collect();
+    if holding.is_empty() {
         return Err(Failure::usage("there is no correct scenario to plant bugs in"));
     }
-    let bugs = chosen.iter().map(|scenario| select_bugs(*scenario, &arguments.mutants));
-    let bugs: Vec<Vec<Mutant>> = bugs.collect();
-    for id in &arguments.mutants {
-        let known = |mutant: &Mutant| mutant.to_string() == *id;
-        if !bugs.iter().flatten().any(known) {
-            let all = chosen.iter().flat_map(|scenario| scenario.mutants());
-            let all = all.map(|(id, _)| id).chain(MutationKind::ALL.map(MutationKind::name));
+    Ok(holding)
+}
+
+/// Checks that each requested mutant belongs to some scenario.
+fn check_mutants(targets: &[Target<'_>], requested: &[String]) -> Result<(), Failure> {
+    for id in requested {
+        let mut selected = targets.iter().flat_map(|target| &target.bugs);
+        if !selected.any(|mutant| mutant.to_string() == *id) {
+            let own = targets.iter().flat_map(|target| target.scenario.mutants());
+            let all = own.map(|(id, _)| id).chain(MutationKind::ALL.map(MutationKind::name));
             let message = format!("no mutant {id:?} in these scenarios{}", suggestion(all, id));
             return Err(Failure::usage(message));
         }
     }
-    let unbuilt = |(scenario, bugs): (&&dyn AnyScenario, &Vec<Mutant>)| {
-        let own = |bug: &Mutant| matches!(bug, Mutant::Own(id) if !scenario.is_built(id));
-        bugs.iter().any(own)
-    };
-    if chosen.iter().zip(&bugs).any(unbuilt) {
-        reexec_with(Part::Copies, &chosen)?;
+    Ok(())
+}
+
+impl Target<'_> {
+    /// Returns whether this build lacks the copy of the protocol for one of the mutants.
+    fn has_unbuilt_bug(&self) -> bool {
+        self.bugs.iter().any(|bug| matches!(bug, Mutant::Own(id) if !self.scenario.is_built(id)))
     }
-    // Open the output now, so that a long run does not fail at its end.
-    let table = arguments
-        .table
-        .as_deref()
-        .map(|path| Table::open(path, &arguments.strategies))
-        .transpose()?;
-    let stop = progress::stop_on_interrupt()?;
+}
+
+/// Measures and prints each scenario, first without a mutant and then with each.
+fn measure_rows(
+    targets: &[Target<'_>],
+    arguments: &Arguments,
+    stop: &AtomicBool,
+) -> Result<Vec<Row>, Failure> {
     let mut rows = Vec::new();
-    'all: for (scenario, bugs) in chosen.iter().zip(&bugs) {
+    for Target { scenario, bugs } in targets {
         for bug in std::iter::once(None).chain(bugs.iter().map(Some)) {
-            let row = measure_row(*scenario, bug, arguments, &stop);
+            let row = measure_row(*scenario, bug, arguments, stop);
             if stop.load(Ordering::Relaxed) {
                 note!("tribunal: interrupted; the results above are complete");
-                break 'all;
+                return Ok(rows);
             }
             print_row(*scenario, bug, arguments, &row)?;
             rows.push(row);
         }
     }
-    for (nth, strategy) in arguments.strategies.iter().enumerate().filter(|_| !arguments.json) {
-        let bugs: Vec<_> =
-            rows.iter().filter_map(|row| Some((&*row.name, row.results[nth].1?))).collect();
-        let total = total(strategy.name(), rows.iter().map(|row| &row.results[nth].0));
-        for line in total.into_iter().chain(summary(strategy.name(), &bugs)) {
+    Ok(rows)
+}
+
+/// Prints each strategy's totals and speed-ups over all rows.
+fn print_summaries(rows: &[Row], strategies: &[Strategy]) -> Result<(), Failure> {
+    for (nth, strategy) in strategies.iter().enumerate() {
+        let speeds = rows.iter().filter_map(|row| Some((&*row.name, row.results[nth].speed?)));
+        let speeds = Vec::from_iter(speeds);
+        let total = total(strategy.name(), rows.iter().map(|row| &row.results[nth].measured));
+        for line in total.into_iter().chain(summary(strategy.name(), &speeds)) {
             print_line(wrap(&line))?;
         }
     }
-    if let Some(table) = table.filter(|_| !rows.is_empty()) {
-        table.update(&rows)?;
-    }
-    let all = rows.iter().flat_map(|row| &row.results).map(|(measured, _)| measured);
-    let mut correct = all.filter(|one| one.expected == Expected::Holds);
-    let false_alarm = correct.clone().any(|one| !one.found.is_empty());
-    let unknown = correct.any(|one| !one.holds) || stop.load(Ordering::Relaxed);
-    Ok(match (false_alarm, unknown) {
-        (true, _) => exit::VIOLATED,
-        (false, true) => exit::UNKNOWN,
-        (false, false) => exit::HOLDS,
-    })
+    Ok(())
 }
 
+/// Returns the exit code. Only the versions that should hold decide it: a mutant that is missed is
+/// a measurement, but a false alarm is an error.
+fn exit_code(rows: &[Row], is_interrupted: bool) -> u8 {
+    let all = rows.iter().flat_map(|row| &row.results).map(|result| &result.measured);
+    let correct = Vec::from_iter(all.filter(|measured| measured.expected == Expected::Holds));
+
+    if correct.iter().any(|measured| !measured.found.is_empty()) {
+        exit::VIOLATED
+    } else if is_interrupted || correct.iter().any(|measured| !measured.holds) {
+        exit::UNKNOWN
+    } else {
+        exit::HOLDS
+    }
+}
+
+/// Measures every strategy on one mutant, or on the scenario itself.
 fn measure_row(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
@@ -136,23 +214,34 @@ fn measure_row(
     stop: &AtomicBool,
 ) -> Row {
     let all = measure(scenario, bug, arguments, stop);
-    let random = arguments.strategies.iter().position(|one| *one == Strategy::Random);
-    let speed = |(nth, strategy): (usize, &Strategy)| {
-        let (own, random) = (&all[nth], &all[random.filter(|random| *random != nth)?]);
-        // If this strategy ran the same cases as random search, any time difference is noise.
-        let same = own.found.len() == own.campaigns as usize
-            && own.found.iter().all(|cases| strategy.drawn_at_random(*cases) == *cases);
-        if same { own.speed_up(own) } else { own.speed_up(random) }
+    let speeds =
+        Vec::from_iter((0..all.len()).map(|nth| speed_up(&all, &arguments.strategies, nth)));
+    let results = all
+        .into_iter()
+        .zip(speeds)
+        .map(|(measured, speed)| StrategyResult { measured, speed })
+        .collect();
+
+    let Some(id) = bug.map(ToString::to_string) else {
+        return Row { name: scenario.name(), about: "without a mutant".to_owned(), results };
     };
-    let speeds: Vec<_> = arguments.strategies.iter().enumerate().map(speed).collect();
-    let (name, about) = match bug.map(ToString::to_string) {
-        None => (scenario.name(), "without a mutant"),
-        Some(id) => {
-            let own = scenario.mutants().into_iter().find(|(own, _)| *own == id);
-            (format!("{} + {id}", scenario.name()), own.map_or("fits every protocol", |own| own.1))
-        }
-    };
-    Row { name, about: about.to_owned(), results: all.into_iter().zip(speeds).collect() }
+    let own = scenario.mutants().into_iter().find(|(own, _)| *own == id);
+    let about = own.map_or("fits every protocol", |(_, about)| about);
+    Row { name: format!("{} + {id}", scenario.name()), about: about.to_owned(), results }
+}
+
+/// Compares the `nth` strategy with random search, if that is another of the `strategies`.
+fn speed_up(all: &[Measured], strategies: &[Strategy], nth: usize) -> Option<SpeedUp> {
+    let random = strategies.iter().position(|strategy| *strategy == Strategy::Random)?;
+    if random == nth {
+        return None;
+    }
+
+    // If this strategy ran the same cases as random search, any time difference is noise.
+    let own = &all[nth];
+    let ran_same_cases = own.found.len() == own.campaigns as usize
+        && own.found.iter().all(|cases| strategies[nth].drawn_at_random(*cases) == *cases);
+    own.speed_up(if ran_same_cases { own } else { &all[random] })
 }
 
 /// Returns the requested mutants of a scenario. The default is the scenario's own mutants, or the
@@ -185,46 +274,70 @@ fn measure(
     let expected = scenario.expected(bug);
     let campaigns =
         if expected == Expected::Holds { 1 } else { u32::from(arguments.campaigns.get()) };
-    let tasks = strategies.iter().flat_map(|strategy| {
-        (1..=campaigns).map(|campaign| (*strategy, campaign, Progress::default()))
-    });
-    let tasks: Vec<_> = tasks.collect();
-    let run = |&(strategy, campaign, ref progress): &(Strategy, u32, Progress)| {
-        let narrow = CaseOptions { mutant: bug.cloned(), ..CaseOptions::default() };
-        let (campaign, jobs) = (Some(campaign.into()), NonZero::new(1));
-        let budget =
-            Budget { strategy, campaign, jobs, narrow, first: true, ..Budget::seeds(*seeds) };
+    let mut tasks = Vec::new();
+    for &strategy in strategies {
+        for campaign in 1..=campaigns {
+            tasks.push(Task { strategy, campaign, progress: Progress::default() });
+        }
+    }
+
+    // Each campaign stays on one thread, whose CPU time is then the campaign's.
+    let run = |task: &Task| {
+        let budget = Budget {
+            strategy: task.strategy,
+            campaign: Some(task.campaign.into()),
+            jobs: NonZero::new(1),
+            narrow: CaseOptions { mutant: bug.cloned(), ..CaseOptions::default() },
+            first: true,
+            ..Budget::seeds(*seeds)
+        };
         let begin = cpu_time::ThreadTime::now();
-        let is_stopped = stop.load(Ordering::Relaxed);
-        (!is_stopped).then(|| (scenario.explore(&budget, progress), begin.elapsed()))
+        if stop.load(Ordering::Relaxed) {
+            return None;
+        }
+        let report = scenario.explore(&budget, &task.progress);
+        Some(Finished { report, cpu_time: begin.elapsed() })
     };
     let forward_stop = |_| {
         if stop.load(Ordering::Relaxed) {
-            tasks.iter().for_each(|(.., progress)| progress.stop.store(true, Ordering::Relaxed));
+            for task in &tasks {
+                task.progress.stop.store(true, Ordering::Relaxed);
+            }
         }
     };
+
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let done =
         ticking(progress::TICK, forward_stop, || process_pool::parallel_map(cores, &tasks, run));
-    let summarize = |own: &[Option<(Report, Duration)>]| {
-        let reports = || own.iter().flatten().map(|(report, _)| report);
-        let found = reports().filter(|report| report.verdict().is_violated());
-        let mut found: Vec<u64> = found.map(|report| report.cases).collect();
-        found.sort_unstable();
-        let time = own.iter().flatten().map(|(_, time)| *time).sum();
-        let holds = reports().all(|report| report.verdict().holds());
-        Measured { found, campaigns, time, expected, holds }
-    };
-    done.chunks(campaigns as usize).map(summarize).collect()
+    done.chunks(campaigns as usize).map(|own| summarize(own, expected)).collect()
 }
 
+/// Combines the campaigns of one strategy. One that an interruption has skipped is `None`.
+fn summarize(campaigns: &[Option<Finished>], expected: Expected) -> Measured {
+    let reports = || campaigns.iter().flatten().map(|finished| &finished.report);
+    let violated = reports().filter(|report| report.verdict().is_violated());
+    let mut found: Vec<u64> = violated.map(|report| report.cases).collect();
+    found.sort_unstable();
+
+    Measured {
+        found,
+        campaigns: campaigns.len() as u32,
+        time: campaigns.iter().flatten().map(|finished| finished.cpu_time).sum(),
+        expected,
+        holds: reports().all(|report| report.verdict().holds()),
+    }
+}
+
+/// Prints one line of text or JSON for each strategy.
 fn print_row(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
     arguments: &Arguments,
     row: &Row,
 ) -> Result<(), Failure> {
-    for (strategy, (measured, speed)) in arguments.strategies.iter().zip(&row.results) {
+    for (strategy, StrategyResult { measured, speed }) in
+        arguments.strategies.iter().zip(&row.results)
+    {
         let strategy = strategy.name();
         if arguments.json {
             let speed = speed.map(|speed| match speed {
@@ -245,7 +358,9 @@ fn print_row(
             )?;
             continue;
         }
-        let ([share, what, time], name) = (measured.cells(), &row.name);
+
+        let name = &row.name;
+        let [share, what, time] = measured.cells();
         let speed = speed.map(SpeedUp::text).unwrap_or_default();
         let line = format!("{name:<36} {strategy:<9} {share:<19} {what:<18} {time:>9} {speed:>7}");
         print_line(wrap(line.trim_end()))?;

@@ -16,6 +16,8 @@ pub(crate) fn print(error: &Error, commands: &Command) {
         Some(message) => note!("error: {message}\n\nFor more information, try '--help'."),
         None if error.use_stderr() => note!("{}", error.render().to_string().trim_end()),
         None => {
+            // This is the help or the version, whose reader may have closed the pipe, as `head`
+            // does.
             let _ = error.print();
         }
     }
@@ -45,24 +47,31 @@ fn unknown_command(error: &Error, commands: &Command) -> Option<String> {
 /// Describes an unknown flag that resembles no known one. This replaces clap's message, which would
 /// suggest passing the flag as a value.
 fn unknown_flag(error: &Error) -> Option<String> {
-    let has_no_suggestion = error.get(ContextKind::SuggestedArg).is_none();
-    (error.kind() == ErrorKind::UnknownArgument && has_no_suggestion).then(|| {
-        let (word, usage) =
-            (context(error, ContextKind::InvalidArg), context(error, ContextKind::Usage));
-        format!("unexpected argument '{word}'\n\n{usage}")
-    })
+    let has_suggestion = error.get(ContextKind::SuggestedArg).is_some();
+    if error.kind() != ErrorKind::UnknownArgument || has_suggestion {
+        return None;
+    }
+
+    let word = context(error, ContextKind::InvalidArg);
+    let usage = context(error, ContextKind::Usage);
+    Some(format!("unexpected argument '{word}'\n\n{usage}"))
 }
 
 /// Describes a number that does not parse or is out of range.
 fn invalid_number(error: &Error) -> Option<String> {
-    let expected = expected(error)?;
+    let expected = describe_expected(error)?;
     let value = context(error, ContextKind::InvalidValue);
     let argument = context(error, ContextKind::InvalidArg);
     Some(format!("invalid value '{value}' for '{argument}': {expected}"))
 }
 
-fn expected(error: &Error) -> Option<String> {
-    let source = error.source().filter(|_| error.kind() == ErrorKind::ValueValidation)?;
+/// Returns what a flag expects, if the error is about a number.
+fn describe_expected(error: &Error) -> Option<String> {
+    if error.kind() != ErrorKind::ValueValidation {
+        return None;
+    }
+
+    let source = error.source()?;
     if let Some(error) = source.downcast_ref::<ParseIntError>() {
         let expected = match error.kind() {
             IntErrorKind::Zero => "expected at least 1",
@@ -71,7 +80,10 @@ fn expected(error: &Error) -> Option<String> {
         };
         return Some(expected.to_owned());
     }
+
+    // clap reports a range only as text, such as "0 is not in 1..=100".
     let text = source.to_string();
-    let (first, last) = text.split_once(" is not in ")?.1.split_once("..=")?;
+    let (_, range) = text.split_once(" is not in ")?;
+    let (first, last) = range.split_once("..=")?;
     Some(format!("expected a number from {first} to {last}"))
 }

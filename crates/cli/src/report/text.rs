@@ -1,4 +1,6 @@
 //! A campaign's results as text: the table, the details and each failure.
+//!
+//! A *campaign* is the search of one scenario, and a *shard* is one machine's part of it.
 
 use crate::resolve::repros;
 use crate::terminal::paste;
@@ -11,6 +13,19 @@ use node::MutationKind;
 use std::path::Path;
 use world::Faults;
 use world::parts::fault_word;
+
+// The limits on the widths of the scenario column and the verdict column.
+const MIN_NAME: usize = 16;
+const MAX_NAME: usize = 40;
+const MIN_VERDICT: usize = 8;
+const MAX_VERDICT: usize = 30;
+/// The width of the cases column, with the spaces around it.
+const CASES_WIDTH: usize = 12;
+/// The narrowest terminals that show the faults column and the cases/s column.
+const MIN_WIDTH_FOR_FAULTS: usize = 98;
+const MIN_WIDTH_FOR_SPEED: usize = 108;
+/// The width at which a list wraps even on a wider terminal.
+const MAX_LIST_WIDTH: usize = 100;
 
 /// The layout of the results table. On a narrow terminal, the least important columns are dropped.
 pub(crate) struct Table {
@@ -30,9 +45,15 @@ impl Table {
     /// Creates a table that fits the terminal, if there is one.
     pub(crate) fn new(grouped: bool) -> Self {
         let width = width();
-        let name = width.saturating_sub(42).clamp(16, 40);
-        let verdict = width.saturating_sub(name + 12).clamp(8, 30);
-        Self { name, verdict, faults: width >= 98, speed: width >= 108, grouped }
+        let name = width.saturating_sub(CASES_WIDTH + MAX_VERDICT).clamp(MIN_NAME, MAX_NAME);
+        let verdict = width.saturating_sub(name + CASES_WIDTH).clamp(MIN_VERDICT, MAX_VERDICT);
+        Self {
+            name,
+            verdict,
+            faults: width >= MIN_WIDTH_FOR_FAULTS,
+            speed: width >= MIN_WIDTH_FOR_SPEED,
+            grouped,
+        }
     }
 
     pub(crate) fn header(&self) -> String {
@@ -114,12 +135,14 @@ fn statistics(report: &Report) -> String {
         .map(|(kind, tally)| format!("{} {}/{}", fault_word(kind), tally.effective, tally.drawn))
         .collect();
     text.push_str(&format_list("faults with effect / drawn (cases)", &faults));
+
     let marks: Vec<String> =
         report.marks.iter().map(|(mark, count)| format!("{mark} {count}")).collect();
     text.push_str(&format_list("marks (cases)", &marks));
     for (metric, histogram) in &report.metrics {
         text.push_str(&format!("  {metric}: {histogram}\n"));
     }
+
     let (begun, ok) = report.operations;
     text.push_str(&format!(
         "  {begun} operations, {ok} of them ok; {} messages delivered in {} steps\n",
@@ -146,6 +169,7 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     text.push_str(&format_list("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
     let late = "marks first reached in the last tenth of the cases (try more cases)";
     text.push_str(&format_list(late, &report.late));
+
     if report.interrupted {
         let of = seeds.map(|seeds| format!(" of {seeds}")).unwrap_or_default();
         text.push_str(&format!("  interrupted after {}{of} cases\n", report.cases));
@@ -153,12 +177,16 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     if tolerates_duplicates(report) {
         text.push_str("  as expected: a correct protocol tolerates duplicate messages\n");
     }
+    // A generic mutant such as `NAME(Variant)` does nothing if that variant is misspelled.
     let variant = report.mutant.as_deref().and_then(|id| id.strip_suffix(')')?.split_once('('));
-    if let Some((_, variant)) = variant.filter(|_| report.verdict().holds()) {
+    if let Some((_, variant)) = variant
+        && report.verdict().holds()
+    {
         text.push_str(&format!(
             "  no bug was planted unless a record, message or timer is called {variant:?}\n"
         ));
     }
+
     for reason in &report.vacuous {
         text.push_str(&format!("  {reason}\n"));
     }
@@ -219,10 +247,12 @@ fn format_list(head: &str, items: &[String]) -> String {
     if items.is_empty() {
         return String::new();
     }
+
     let mut text = format!("  {head}:");
+    // The heading's line counts as full, so that the first item starts a new one.
     let mut used = usize::MAX;
     for item in items {
-        if used.saturating_add(item.len()) > width().min(100) {
+        if used.saturating_add(item.len()) > width().min(MAX_LIST_WIDTH) {
             text.push_str("\n   ");
             used = 3;
         }
@@ -262,12 +292,12 @@ pub(crate) fn failure(
     saved: Option<&Path>,
     system: Option<&Path>,
 ) -> String {
-    let Counterexample { scenario, before, runs, story, .. } = exhibit;
+    let Counterexample { scenario, story, .. } = exhibit;
     let mut text = match system.and_then(Path::parent) {
         Some(folder) => exhibit.headline_as(&system_title(folder, scenario)) + "\n",
         None => exhibit.headline() + "\n",
     };
-    let rerun = rerun_command(exhibit, system).filter(|_| shows_seed(saved));
+    let rerun = if shows_seed(saved) { rerun_command(exhibit, system) } else { None };
     text.extend(rerun.iter().map(|command| format!("  rerun    {command}\n")));
     for line in story {
         text.push_str(line);
@@ -275,35 +305,28 @@ pub(crate) fn failure(
     }
     text.push_str(&format!("  signature  {}\n", exhibit.anomaly.signature()));
 
-    if !is_verbose() {
-        // The headline has the size.
-    } else if *runs > 0 {
-        // The original size lacks the holds, so a case that only has those would seem to grow.
-        let after = exhibit.size();
-        let seems_to_grow = *before == exhibit.after && size(*before) != after;
-        let from = if seems_to_grow { "to".to_owned() } else { size(*before) + " →" };
-        text.push_str(&format!("  shrunk   {from} {after} ({runs} runs)\n"));
-    } else if let Some(saved) = saved.filter(|saved| exhibit.is_saved_as(saved)) {
-        text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
+    // Without --verbose, the size in the headline is enough.
+    if is_verbose() {
+        text.push_str(&describe_shrinking(exhibit, saved));
     }
-    if let Some(saved) = saved.filter(|_| exhibit.cut_short) {
-        let again = repros::command(&["shrink"], saved);
-        text.push_str(&format!("  resume   {again}\n"));
+    let Some(saved) = saved else { return text };
+
+    if exhibit.cut_short {
+        text.push_str(&format!("  resume   {}\n", repros::command(&["shrink"], saved)));
     }
-    if let Some(saved) = saved {
-        // If a case with this signature was saved before, that one is kept.
-        text.push_str(&match exhibit.is_saved_as(saved) {
-            true => format!("  saved    {}\n", saved.display()),
-            false => format!(
-                "  known    {}, another case of this signature; --repros DIR saves this one\n",
-                saved.display()
-            ),
-        });
-        if rerun.is_none() || is_verbose() {
-            text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
-        }
+    // If a case with this signature was saved before, that one is kept.
+    text.push_str(&match exhibit.is_saved_as(saved) {
+        true => format!("  saved    {}\n", saved.display()),
+        false => format!(
+            "  known    {}, another case of this signature; --repros DIR saves this one\n",
+            saved.display()
+        ),
+    });
+    if rerun.is_none() || is_verbose() {
+        text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
     }
-    if let Some(saved) = saved.filter(|_| is_verbose()) {
+
+    if is_verbose() {
         text.push_str(&format!("  view     {}\n", repros::command(&["view"], saved)));
         if repro::header(saved, &exhibit.repro).is_ok_and(|header| header.engine.is_none()) {
             text.push_str(&format!("  why      {}\n", repros::command(&["why"], saved)));
@@ -312,16 +335,38 @@ pub(crate) fn failure(
     text
 }
 
+/// Formats how far a case was shrunk, or else the command that shrinks it.
+fn describe_shrinking(exhibit: &Counterexample, saved: Option<&Path>) -> String {
+    let Counterexample { before, runs, .. } = exhibit;
+    if *runs > 0 {
+        // The original size does not count the holds (injected delays), so a case that has only
+        // those would seem to grow.
+        let after = exhibit.size();
+        let seems_to_grow = *before == exhibit.after && size(*before) != after;
+        let from = if seems_to_grow { "to".to_owned() } else { size(*before) + " →" };
+        return format!("  shrunk   {from} {after} ({runs} runs)\n");
+    }
+
+    match saved {
+        Some(saved) if exhibit.is_saved_as(saved) => {
+            format!("  shrink   {}\n", repros::command(&["shrink"], saved))
+        }
+        _ => String::new(),
+    }
+}
+
 /// Formats a failure that was saved without shrinking, and omits its story.
 pub(crate) fn short_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
     let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
-    let rerun = rerun_command(exhibit, None).filter(|_| shows_seed(saved));
+    let rerun = if shows_seed(saved) { rerun_command(exhibit, None) } else { None };
     text.extend(rerun.map(|command| format!("  rerun    {command}\n")));
     if let Some(saved) = saved {
         text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
     }
-    if let Some(saved) = saved.filter(|_| is_verbose()) {
+    if let Some(saved) = saved
+        && is_verbose()
+    {
         text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
     }
     text

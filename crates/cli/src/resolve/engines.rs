@@ -26,17 +26,27 @@ fn default() -> Option<Arc<dyn Engine>> {
     DEFAULT.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// An engine's name, description and supported fault kinds.
-type Entry = (&'static str, &'static str, Faults);
+/// An engine that the user can name.
+pub(crate) struct Entry {
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
+    /// The kinds of faults that it supports.
+    pub(crate) kinds: Faults,
+}
 
 /// Lists every engine.
 pub(crate) fn engines() -> Vec<Entry> {
-    [vec![("heap", "a fast simulation of the protocol alone", Faults::ALL)], non_heap()].concat()
+    let heap = Entry {
+        name: "heap",
+        about: "a fast simulation of the protocol alone",
+        kinds: Faults::ALL,
+    };
+    [heap].into_iter().chain(non_heap()).collect()
 }
 
 /// Returns whether `name` is a known engine other than `heap`.
 pub(crate) fn is_non_heap(name: &str) -> bool {
-    non_heap().iter().any(|(other, ..)| *other == name)
+    non_heap().iter().any(|engine| engine.name == name)
 }
 
 /// Starts the named engine, or returns the one from [`set_default`] if there is no name. `None`
@@ -54,8 +64,9 @@ pub(crate) fn open(
         Some(name) => name,
     };
     start(name, only)?.map(Some).ok_or_else(|| {
-        let names: Vec<String> = engines().iter().map(|(name, ..)| format!("{name:?}")).collect();
-        let nearest = suggestion(engines().iter().map(|(name, ..)| *name), name);
+        let names: Vec<String> =
+            engines().iter().map(|engine| format!("{:?}", engine.name)).collect();
+        let nearest = suggestion(engines().iter().map(|engine| engine.name), name);
         let names = names.join(", ");
         Failure::usage(format!("no engine {name:?}{nearest}; the engines are {names}"))
     })
@@ -67,15 +78,18 @@ pub(crate) fn for_case(
     header: &Header,
     text: &str,
 ) -> Result<Option<Arc<dyn Engine>>, Failure> {
-    let (name, mutant) = (header.engine.as_deref(), repros::mutant(text));
+    let name = header.engine.as_deref();
+    let mutant = repros::mutant(text);
+
     // Only the heap engine runs protocol-specific mutants. Do not start another engine just to have
     // it refuse the case.
     if matches!(mutant, Some(Mutant::Own(_)))
-        && let Some((name, _, kinds)) =
-            non_heap().into_iter().find(|(other, ..)| Some(*other) == name)
+        && let Some(Entry { name, kinds, .. }) =
+            non_heap().into_iter().find(|engine| Some(engine.name) == name)
     {
         return Ok(Some(Arc::new(Unstarted { name, kinds })));
     }
+
     prepare(&[scenario], mutant.as_ref(), name)?;
     // The name comes from the file, so an unknown engine is bad input and not a usage error.
     open(name, &[scenario]).map_err(|failure| match failure.code {
@@ -135,11 +149,20 @@ impl Engine for Unstarted {
 
 /// Lists the engines other than `heap`, including `real` even if it is not built yet.
 fn non_heap() -> Vec<Entry> {
-    let simulated = Profile::ALL.map(|profile| (profile.name(), profile.about(), profile.kinds()));
-    let real = (REAL, "processes over TCP and files, on this machine", REAL_KINDS);
+    let simulated = Profile::ALL.map(|profile| Entry {
+        name: profile.name(),
+        about: profile.about(),
+        kinds: profile.kinds(),
+    });
+    let real = Entry {
+        name: REAL,
+        about: "processes over TCP and files, on this machine",
+        kinds: REAL_KINDS,
+    };
     simulated.into_iter().chain([real]).collect()
 }
 
+/// Starts an engine other than `heap`. Returns `None` if no engine has this name.
 fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>>, Failure> {
     if let Some(engine) = default().filter(|engine| engine.name() == name) {
         return Ok(Some(engine));
@@ -148,6 +171,7 @@ fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>
     if name == REAL {
         return Ok(Some(Arc::new(Real::new(this_program()?, std::env::temp_dir()))));
     }
+
     let Some(profile) = Profile::ALL.into_iter().find(|profile| profile.name() == name) else {
         return Ok(None);
     };
@@ -157,6 +181,7 @@ fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>
     if default().is_some() {
         return Err(Failure::usage(format!("{name} runs state machines, not async services")));
     }
+
     let engine = match cfg!(feature = "built-in") {
         true => Madsim::start(profile, madsim_worker(only)?),
         false => Madsim::start_own(profile, own_madsim_worker()?),
@@ -192,8 +217,10 @@ fn madsim_worker(only: &[&dyn AnyScenario]) -> Result<std::path::PathBuf, Failur
     if installed.is_file() && matches!(Source::own(), Ok(Source::Version(..))) {
         return Ok(installed);
     }
+
     match rebuild::build(&program, ABOUT) {
         Ok(built) => Ok(built),
+        // This program is not in a cargo target directory, so it was installed with that worker.
         Err(_) if installed.is_file() && process_pool::build::target_directory().is_none() => {
             Ok(installed)
         }

@@ -1,4 +1,5 @@
-//! Finds a `tribunal.toml`. Its test program is this program.
+//! Finds a `tribunal.toml`, which describes a *system*. Its cases run in new processes of this same
+//! executable, so nothing has to be built.
 
 use crate::exit::Failure;
 use process_pool::test_program::TestProgram;
@@ -15,11 +16,14 @@ pub(crate) fn open(file: &Path) -> Result<TestProgram, Failure> {
             "{shown}: this needs the installed `tribunal`, on Linux with glibc"
         )));
     }
+
     let absolute = std::fs::metadata(file).and_then(|_| std::path::absolute(file));
     let package = absolute.and_then(|path| path.parent().unwrap_or(&path).canonicalize());
     let package = package.map_err(|error| {
         Failure::file(format!("{shown}: {error}: `tribunal init --programs` writes an example"))
     })?;
+
+    // The file's name becomes the test's, in which `::` would separate a Rust test from its file.
     let name = file.file_name().and_then(|name| name.to_str());
     let name = name.filter(|name| !name.contains("::") && package.to_str().is_some());
     let name = name.ok_or_else(|| {
@@ -36,6 +40,7 @@ pub(crate) fn of_case(case: &Path, name: &str) -> Result<TestProgram, Failure> {
     let mut files =
         starts.iter().flat_map(|start| start.ancestors()).map(|directory| directory.join(name));
     let file = files.find(|file| file.file_name() == Some(name.as_ref()) && file.is_file());
+
     let missing =
         || format!("{}: this case belongs to {name:?}: run this beside that file", case.display());
     open(&file.ok_or_else(|| Failure::bad_input(missing()))?)

@@ -127,6 +127,11 @@ pub(super) struct RecordedArguments {
 }
 
 impl Arguments {
+    /// Returns whether the user has named scenarios. Otherwise all are searched.
+    pub(super) fn names_scenarios(&self) -> bool {
+        !self.scenarios.is_empty()
+    }
+
     /// Returns the directory for a scenario's saved cases. By default, only cases that are worth
     /// committing go to the source tree.
     pub(super) fn repro_root(&self, scenario: &dyn AnyScenario) -> PathBuf {
@@ -143,7 +148,8 @@ impl Arguments {
         }
     }
 
-    /// Returns the scenario's focus, unless a flag selects other cases or failures.
+    /// Returns the scenario's *focus*, which limits the search of a known-bad protocol to the flaw
+    /// that it is named for. Returns `None` if a flag selects other cases or failures.
     pub(super) fn focus(&self, scenario: &dyn AnyScenario) -> Option<Focus> {
         let is_lifted = self.no_focus
             || self.faults.is_some()
@@ -153,14 +159,16 @@ impl Arguments {
             || !self.except.is_empty()
             || self.strategy == Some(Strategy::Sweep)
             || self.engine.as_deref().is_some_and(engines::is_non_heap);
-        scenario.erased().focus().filter(|_| !is_lifted)
+        if is_lifted { None } else { scenario.erased().focus() }
     }
 
     /// Returns the arguments that affect the result, as command-line words.
     pub(super) fn to_words(&self) -> Vec<String> {
         let mut words = self.scenarios.clone();
         let mut push = |flag: &str, value: Option<String>| {
-            words.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
+            if let Some(value) = value {
+                words.extend([flag.to_owned(), value]);
+            }
         };
         push("--seeds", self.seeds.map(|seeds| seeds.to_string()));
         push("--campaign", self.campaign.map(|campaign| campaign.to_string()));
@@ -170,7 +178,10 @@ impl Arguments {
         push("--max-calls", self.max_calls.map(|most| most.to_string()));
         push("--mutant", self.mutant.as_ref().map(ToString::to_string));
         push("--engine", self.engine.clone());
-        self.except.iter().for_each(|known| push("--except", Some(known.clone())));
+        for known in &self.except {
+            push("--except", Some(known.clone()));
+        }
+
         words.extend(self.first.then(|| "--first".to_owned()));
         words.extend(self.no_focus.then(|| "--no-focus".to_owned()));
         words

@@ -1,8 +1,8 @@
 //! `tribunal explore FILE::TEST`: searches a service or a store, in its package's test program.
 
-use super::{Arguments, worse};
+use super::Arguments;
 use crate::commands::values::fault_list;
-use crate::exit::{self, Failure};
+use crate::exit::{self, Failure, worse};
 use crate::report::results::Results;
 use crate::report::{junit, searched};
 use crate::resolve::scenarios::{Registry, find};

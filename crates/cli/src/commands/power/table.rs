@@ -1,8 +1,8 @@
 //! Updates the file of `--table`: a table in a Markdown page, or tab-separated values. Other text
 //! and the rows that were not measured are kept.
 
-use super::Row;
 use super::measured::{Measured, SpeedUp};
+use super::{Row, StrategyResult};
 use crate::exit::Failure;
 use crate::report::results::OutputFile;
 use explorer::Strategy;
@@ -162,7 +162,7 @@ impl Format {
     /// Formats a row's cells. The first is its name.
     fn cells(self, row: &Row) -> Vec<String> {
         let mut cells = vec![self.escape(&row.name), self.escape(&row.about)];
-        for (measured, speed) in &row.results {
+        for StrategyResult { measured, speed } in &row.results {
             match self {
                 Self::Markdown => cells.push(markdown_cell(measured, *speed)),
                 Self::Tsv => cells.extend(tsv_cells(measured, *speed)),

@@ -1,4 +1,8 @@
 //! Runs the campaigns of `tribunal test -- COMMAND`, and collects their results.
+//!
+//! A *campaign* runs one [`Subject`], a single test or the whole command, under many seeds. As
+//! cargo's *runner*, this command gets each test program, even one with Tribunal's own tests. Such
+//! a test *declines* to run inside a simulation, and is then run natively.
 
 use super::{Arguments, rerun};
 use crate::exit::{self, Failure};
@@ -52,7 +56,9 @@ impl<'a> Campaigns<'a> {
     pub(super) fn new(flags: &'a Arguments, program: &Program) -> Result<Self, Failure> {
         test_runner::overrides::check().map_err(Failure::usage)?;
         let mut search = flags.search(&flags.file)?;
-        if let Some(text) = std::env::var_os("TRIBUNAL_SEED").filter(|_| search.seed.is_none()) {
+        if search.seed.is_none()
+            && let Some(text) = std::env::var_os("TRIBUNAL_SEED")
+        {
             let seed = text.to_string_lossy().parse::<SeedToken>();
             let seed = seed.map_err(|why| Failure::usage(format!("TRIBUNAL_SEED: {why}")))?;
             search.seed = Some(seed.to_string());
@@ -71,7 +77,7 @@ impl<'a> Campaigns<'a> {
         };
         let suite = junit::Suite {
             name,
-            invocation: is_runner.then(cargo::invocation_id).flatten(),
+            invocation: if is_runner { cargo::invocation_id() } else { None },
             cases: Vec::new(),
         };
 
@@ -111,10 +117,13 @@ impl<'a> Campaigns<'a> {
         }
 
         let written = self.flags.junit.as_deref().map_or(Ok(()), |path| self.suite.write(path));
-        self.results.close().and(written).and(Ok(self.code))
+        self.results.close()?;
+        written?;
+        Ok(self.code)
     }
 
-    /// Runs the last subject, which has this many tests. A case gets the time of them all.
+    /// Runs the last subject, which has all `tests` in one process. The deadline of a case is
+    /// multiplied by their number.
     pub(super) fn run_together(
         &mut self,
         subject: &Subject<'_>,
@@ -156,6 +165,8 @@ impl<'a> Campaigns<'a> {
         Ok(ended)
     }
 
+    /// Runs a campaign. Its cases hide their output, so with `shows_output` a test that passes runs
+    /// once more, with a single seed.
     fn search(&self, subject: &Subject<'_>, search: &Search) -> Result<Searched, Error> {
         let mut test = subject.open(self.deadline);
         self.flags.hide_outputs(&mut test, &self.results, search);
@@ -194,6 +205,7 @@ impl<'a> Campaigns<'a> {
         Ok(searched)
     }
 
+    /// Writes a campaign's JSON lines, and summarizes its result.
     fn report(
         &mut self,
         subject: &Subject<'_>,
@@ -237,6 +249,7 @@ impl<'a> Campaigns<'a> {
         Ok(Ended { code, summary, verdict: searched.verdict, is_simulated: true, text })
     }
 
+    /// Writes the JSON line of a subject that has run natively, or not at all.
     fn report_without_cases(
         &mut self,
         subject: &Subject<'_>,
@@ -249,7 +262,8 @@ impl<'a> Campaigns<'a> {
         if let Verdict::Unknown(why) = &ended.verdict {
             line["undecided_reason"] = why.clone().into();
         }
-        self.results.write_line(&line).and(Ok(ended))
+        self.results.write_line(&line)?;
+        Ok(ended)
     }
 }
 
@@ -269,6 +283,7 @@ impl Ended {
     }
 }
 
+/// Returns whether a subject has just failed or has committed cases, which `replay` must find.
 fn has_saved_case(subject: &Subject<'_>, searched: &Searched) -> bool {
     let committed = subject.program.directory.join("tests/repros");
     let has_failed = searched.verdict.is_violated() && !cargo::is_doctest(&subject.program.path);

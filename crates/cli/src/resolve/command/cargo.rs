@@ -1,4 +1,8 @@
 //! Recognizes the programs that cargo gives to its runner, and gets a test program from cargo.
+//!
+//! A *runner* is a command that cargo puts in front of each program that it starts. With
+//! `tribunal test --` as the runner, `cargo test` runs each test under Tribunal. Cargo does not
+//! tell a runner what kind of program it has got, so that is inferred from paths and variables.
 
 use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
@@ -33,9 +37,11 @@ pub(super) struct Described {
 impl Target {
     /// Returns the target from which cargo has built a test program.
     pub(super) fn of(program: &Path) -> Option<Self> {
+        // The name of a test program ends in a hash.
         invocation::split_hash(program)?;
 
-        // The record has a name such as `test-lib-shop` or `test-integration-test-api`.
+        // Cargo's fingerprint file has a name such as `test-lib-shop` or
+        // `test-integration-test-api`.
         let record = invocation::fingerprint_file(program)?;
         let text = record.file_stem()?.to_str()?.strip_prefix("test-")?;
         let (kind, name) = text.trim_start_matches("integration-").split_once('-')?;
@@ -63,12 +69,15 @@ impl Target {
     /// Returns the flags of `cargo test` that select it.
     pub(crate) fn flags(&self) -> Vec<String> {
         let mut flags = vec![format!("--{}", self.kind)];
-        flags.extend((self.kind != "lib").then(|| self.name.clone()));
+        if self.kind != "lib" {
+            flags.push(self.name.clone());
+        }
         flags
     }
 
-    /// Builds it with these flags. Only a runner learns a test's environment, so cargo runs this
-    /// program as one that calls [`describe`].
+    /// Builds the target with these flags, and returns its program and environment. Cargo gives
+    /// that environment only to a runner, so this sets `tribunal` as a runner that calls
+    /// [`describe`].
     pub(super) fn build(&self, package: &Path, flags: &[String]) -> Result<Described, Failure> {
         // Cargo splits the runner at spaces, which this program's own path may have.
         let runner = format!("/proc/{}/exe test --describe --", std::process::id());
@@ -99,6 +108,10 @@ pub(crate) fn is_caller() -> bool {
 /// Identifies the cargo or nextest command that has started this process, directly or not. Its test
 /// programs all get the same result.
 pub(crate) fn invocation_id() -> Option<String> {
+    // Positions in `/proc/PID/stat`, counted from the field after the name.
+    const PARENT: usize = 1;
+    const START_TIME: usize = 19;
+
     if let Some(id) = std::env::var_os("NEXTEST_RUN_ID") {
         return id.into_string().ok();
     }
@@ -109,9 +122,11 @@ pub(crate) fn invocation_id() -> Option<String> {
         let status = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
         let (name, fields) = status.rsplit_once(") ")?;
         let fields = Vec::from_iter(fields.split(' '));
-        let (parent, started) = (fields.get(1)?, fields.get(19)?);
+        let parent = fields.get(PARENT)?;
+        let started = fields.get(START_TIME)?;
 
         if name.ends_with("(cargo") {
+            // Process ids are reused, but not with the same boot and start time.
             let boot =
                 std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
             return Some(format!("{boot} {process} {started}"));
@@ -122,6 +137,7 @@ pub(crate) fn invocation_id() -> Option<String> {
 
 /// Returns the flags that give a package's test program its profile and its features.
 pub(crate) fn build_flags(program: &Path, package: &Path) -> Vec<String> {
+    // The program is `PROFILE/deps/NAME`.
     let profile = program.ancestors().nth(2).and_then(Path::file_name).unwrap_or_default();
     let mut flags = Vec::new();
     if profile != "debug" {
@@ -148,8 +164,8 @@ pub(crate) fn is_doctest(program: &Path) -> bool {
 
 /// Returns whether `cargo run` has given its program to the runner.
 ///
-/// A `#[test]` that calls `tribunal test` on its package's binary has the same variables. So a
-/// runner must also be configured: that test would then be inside a simulation itself.
+/// A `#[test]` that calls `tribunal test` on its package's binary has the same variables. The two
+/// differ in whether a runner is configured: with one, that test would itself be simulated.
 pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
     // With cargo's `build-dir`, only a lock file stays beside the programs.
     let marks = [".fingerprint", ".cargo-lock", ".cargo-artifact-lock"];
@@ -158,6 +174,8 @@ pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
     is_caller() && is_built && invocation::split_hash(program).is_none() && has_runner(directory)
 }
 
+/// Returns whether a variable or one of cargo's configuration files sets this command as the
+/// runner.
 fn has_runner(directory: &Path) -> bool {
     // The program may have any name, as in `cargo run -- test --`.
     let is_ours = |runner: &str| runner.contains("test") && runner.contains("--");

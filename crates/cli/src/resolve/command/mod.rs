@@ -29,7 +29,7 @@ use std::time::Duration;
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 /// The default number of cases. It is below a system's, because a package has hundreds of tests.
 const SEEDS: u64 = 32;
-/// The same for the tests together. That adds a quarter to the time of a program.
+/// The default number of cases for all tests in one process. These add a quarter to the total time.
 const SEEDS_TOGETHER: u64 = 8;
 /// The start of the part of a name that stands for a command's arguments.
 const ARGUMENTS: &str = "args-";
@@ -47,7 +47,7 @@ pub(crate) struct Program {
 pub(crate) struct Subject<'a> {
     pub(crate) program: &'a Program,
     pub(crate) arguments: Vec<OsString>,
-    /// The one test that those select, by libtest's name, or else a name for several.
+    /// The one test that the arguments select, by libtest's name, or else a name for several.
     pub(crate) test: Option<String>,
 }
 
@@ -59,7 +59,9 @@ impl Program {
             std::env::current_dir().map_err(|error| Failure::io(".".as_ref(), &error))?;
 
         let is_path = name.as_encoded_bytes().contains(&b'/');
-        let list = std::env::var_os("PATH").filter(|_| !is_path).unwrap_or_default();
+        // An empty list has one empty directory, so a path is tried as it is.
+        let list =
+            if is_path { OsString::new() } else { std::env::var_os("PATH").unwrap_or_default() };
         let mut paths = std::env::split_paths(&list).map(|folder| folder.join(name));
         let Some(path) = paths.find(|path| is_executable(path)) else {
             let why = match (is_path, Path::new(name).exists()) {
@@ -72,7 +74,7 @@ impl Program {
         };
 
         let path: PathBuf = directory.join(path).components().collect();
-        let target = cargo::Target::of(&path).filter(|_| cargo::is_caller());
+        let target = if cargo::is_caller() { cargo::Target::of(&path) } else { None };
         Ok(Self { path, directory, target })
     }
 
