@@ -1,4 +1,9 @@
 //! Adds to a finished run's events what only its report needs.
+//!
+//! A *story* is the trace that a report prints. It shows every `Fault` event, but may hide `Mark`
+//! events, so changing an event's kind decides whether the reader is sure to see it. Each machine
+//! has a *column* there, by its `NodeId`. The *body* is the machine that runs the test's own code,
+//! and the *heal* is the moment at which the generated faults end.
 
 use super::cancellations::{add_dropped_futures, add_partial_reads};
 use super::fault_names::{name_faults, tag_holds};
@@ -30,6 +35,8 @@ impl State {
         lookups: &[Lookup],
     ) {
         let Self { input, topology, trace, .. } = &*self;
+
+        // Add the events that explain a failure, and mark the calls that the verdict is about.
         add_rereads(trace, topology, events, lookups);
         add_hangups(trace, topology, input, events);
         if !input.is_system() {
@@ -39,6 +46,7 @@ impl State {
         add_claims(&self.findings, topology, events, verdict);
         self.mark_cited(events, verdict);
 
+        // Reword the faults. `fold_preemptions` needs the tags that `tag_holds` sets.
         tag_holds(input, topology, events);
         fold_preemptions(events);
         join_rot(input, events);
@@ -47,11 +55,13 @@ impl State {
             reword_heal(input, events);
         }
 
+        // Arrange the columns.
         if self.driven.hides_clients {
             events.retain(|event| !topology.client_range().contains(&event.node));
         }
         self.split_body_column(events);
 
+        // Attachments come last, so that none of the steps above takes them for a machine's events.
         for (path, text) in std::mem::take(&mut self.trace.files) {
             attach(events, Tag::File, format!("{path}\n{text}"));
         }
@@ -63,6 +73,10 @@ impl State {
     /// Gives a system's final command, setup and script a column each, in that order, although they
     /// share the body's machine.
     fn split_body_column(&self, events: &mut [RunEvent]) {
+        // The distances from the body's own column, which the final command keeps.
+        const SETUP_OFFSET: u16 = 1;
+        const SCRIPT_OFFSET: u16 = 2;
+
         let Some(setup_end) = self.driven.setup_end else { return };
         let body = self.topology.body();
         let final_start = self.findings.collector.first_start(Role::Final).unwrap_or(u64::MAX);
@@ -70,9 +84,12 @@ impl State {
         for RunEvent { trace: event, .. } in
             events.iter_mut().take_while(|event| event.at < final_start)
         {
-            let offset = if event.at <= setup_end { 1 } else { 2 };
-            let ends = [&mut event.node].into_iter().chain(&mut event.peer);
-            ends.filter(|node| **node == body).for_each(|node| node.0 += offset);
+            let offset = if event.at <= setup_end { SETUP_OFFSET } else { SCRIPT_OFFSET };
+            for node in [&mut event.node].into_iter().chain(&mut event.peer) {
+                if *node == body {
+                    node.0 += offset;
+                }
+            }
         }
     }
 
@@ -86,8 +103,10 @@ impl State {
         }
     }
 
+    /// Tags the invocations that the verdict cites, and those that are related to them.
     fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
-        // The oracle gives its verdict after the run, and that is about all requests.
+        // With `[requests]`, the serial oracle judges only after the run, and judges all requests
+        // together, so the calls cannot be taken from `verdict`.
         let calls = match self.input.options.requests {
             Some(_) => self.driven.cited.clone(),
             None => self.cited_calls(verdict),
@@ -103,8 +122,8 @@ impl State {
     }
 }
 
-/// Lets a story hide most preemptions, which it never does with a fault. Shrinking leaves only a
-/// few, unless it is interrupted.
+/// Turns all but the last preemptions into marks, so that a story can hide them. A case has many
+/// only if its shrinking was interrupted.
 fn fold_preemptions(events: &mut [RunEvent]) {
     let is_listed = |event: &&mut RunEvent| {
         event.what == EventKind::Fault && event.tag() == Some(Tag::Preemption)
@@ -114,8 +133,8 @@ fn fold_preemptions(events: &mut [RunEvent]) {
     }
 }
 
-/// Adds an event for each of the two claims that have broken an invariant. A run has too many
-/// claims to trace them all.
+/// Adds an event for each of the two *claims*, the values that nodes have reported, which together
+/// break an invariant. A run has too many claims to trace them all.
 fn add_claims(
     findings: &Findings,
     topology: &Topology,
@@ -123,7 +142,10 @@ fn add_claims(
     verdict: &Verdict,
 ) {
     let is_cited = verdict.anomaly().is_some_and(|anomaly| anomaly.checker == "invariant");
-    let Some(conflict) = findings.invariants.conflict.as_ref().filter(|_| is_cited) else { return };
+    if !is_cited {
+        return;
+    }
+    let Some(conflict) = &findings.invariants.conflict else { return };
 
     for claim in &conflict.claims {
         let source = if claim.source.is_empty() { "" } else { &format!(" · {}", claim.source) };
@@ -138,6 +160,7 @@ fn add_claims(
 
 /// Adds the damage of each `bit_rot` to the line of its crash, which every story shows.
 fn join_rot(input: &Input, events: &mut [RunEvent]) {
+    // The index of each fault's first event, which is its crash.
     let mut crashes = BTreeMap::new();
     for index in 0..events.len() {
         let event = &events[index];
@@ -159,8 +182,10 @@ fn reword_heal(input: &Input, events: &mut Vec<RunEvent>) {
     let is_generated =
         |event: &RunEvent| event.what == EventKind::Fault && input.fault_kind(event).is_some();
     if !events.iter().any(is_generated) {
-        return events.retain(|event| event.what != EventKind::Heal);
+        events.retain(|event| event.what != EventKind::Heal);
+        return;
     }
+
     for event in events.iter_mut().filter(|event| event.what == EventKind::Heal) {
         event.what = EventKind::Lifted;
         "the generated faults of all machines".clone_into(&mut event.text);
@@ -172,10 +197,12 @@ fn add_rereads(trace: &Trace, topology: &Topology, events: &mut Vec<RunEvent>, l
     for Lookup { at, machine, path, is_found } in lookups {
         let node = topology.column(*machine);
         let Some(node) = node.filter(|node| trace.has_lost(*node, path, *at)) else { continue };
+
         let (verb, end) = match is_found {
             true => ("opens ", ", which has lost a change"),
             false => ("misses ", ", which the power loss has removed"),
         };
+
         let index = events.partition_point(|event| event.at < *at);
         let own = events[..index].iter().rfind(|event| event.node == node);
         let mut event = TraceEvent::new(*at, node, EventKind::Mark, [verb, path, end].concat());

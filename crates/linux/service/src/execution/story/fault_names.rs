@@ -37,6 +37,7 @@ pub(in crate::execution) fn struck(
 
 /// Tags the holds, the stalls and the preemptions, so that a report can count them.
 pub(in crate::execution) fn tag_holds(input: &Input, topology: &Topology, events: &mut [RunEvent]) {
+    // The machine whose stall has begun and not yet ended.
     let mut stalled = None;
     for event in events {
         match event.data {
@@ -56,13 +57,14 @@ pub(in crate::execution) fn tag_holds(input: &Input, topology: &Topology, events
     }
 }
 
+/// Returns whether the case has a hold on this machine that is long enough to count as a stall.
 fn has_long_hold(input: &Input, topology: &Topology, node: NodeId) -> bool {
     let stalls = input.anchors().filter(|anchor| is_stall(anchor));
     stalls.flat_map(|anchor| &anchor.event).any(|event| event.machine == topology.name(node))
 }
 
-/// Adds its kind to the first event of each fault of a system, unless the text has that word.
-/// In a Rust test, only the line of a full buffer needs that.
+/// Appends the name of a fault's kind, such as `(reset)`, to its first event, unless the text has
+/// that word. A system's faults all get their names, and a Rust test's only `small_buffers`.
 pub(in crate::execution) fn name_faults(input: &Input, events: &mut [RunEvent]) {
     let needs_name =
         |kind: &AnyKind| input.is_system() || *kind == ServiceKind::SmallBuffers.into();

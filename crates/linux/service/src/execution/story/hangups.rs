@@ -1,5 +1,8 @@
 //! Finds the connections that have ended with a request unanswered, and the requests that were sent
 //! again after that. Only stories use this.
+//!
+//! No protocol is decoded here. A *request* is a send by the end that has connected, the client. It
+//! is answered once the client has read all that the server has sent.
 
 use super::cancellations::insert_mark;
 use crate::execution::state::input::Input;
@@ -14,28 +17,36 @@ use world::{EventKind, TraceEvent};
 /// The time within which a fault ends a process and so closes its sockets, in nanoseconds.
 const KILL_TIME: u64 = 1_000_000;
 
-/// Returns the number of a stream's connection, and whether the connecting end sends on it.
-fn connection(stream: u64) -> (u64, bool) {
-    (stream / 2, stream % 2 == 1)
+/// Returns the number of a stream's connection. Connection `n` has the streams `2n` and `2n + 1`.
+fn connection_of(stream: u64) -> u64 {
+    stream / 2
 }
 
-/// Returns the index of each connection's last request, unless its whole reply was read.
+/// Returns whether a stream goes from the client to the server.
+fn carries_requests(stream: u64) -> bool {
+    stream % 2 == 1
+}
+
+/// Returns the index in `transfers` of each connection's last request, unless that is answered.
 fn unanswered(transfers: &[Transfer]) -> BTreeMap<u64, usize> {
     let mut requests = BTreeMap::new();
     let mut reply_ends = BTreeMap::new();
     let mut answered = BTreeSet::new();
     for (index, Transfer { message, is_send, .. }) in transfers.iter().enumerate() {
-        let (number, is_request) = connection(message.stream);
-        match (is_request, is_send) {
-            (true, true) => _ = (requests.insert(number, index), answered.remove(&number)),
-            (false, true) => _ = reply_ends.insert(number, message.bytes.end),
-            (false, false) if reply_ends.get(&number) == Some(&message.bytes.end) => {
-                answered.insert(number);
+        let connection = connection_of(message.stream);
+        if carries_requests(message.stream) {
+            if *is_send {
+                requests.insert(connection, index);
+                answered.remove(&connection);
             }
-            _ => {}
+        } else if *is_send {
+            reply_ends.insert(connection, message.bytes.end);
+        } else if reply_ends.get(&connection) == Some(&message.bytes.end) {
+            answered.insert(connection);
         }
     }
-    requests.retain(|number, _| !answered.contains(number));
+
+    requests.retain(|connection, _| !answered.contains(connection));
     requests
 }
 
@@ -43,30 +54,36 @@ fn unanswered(transfers: &[Transfer]) -> BTreeMap<u64, usize> {
 /// operation, and that repetition.
 pub(in crate::execution) fn mark_resent(events: &mut [RunEvent], transfers: &mut [Transfer]) {
     for first in unanswered(transfers).into_values() {
-        let text = |transfer: &Transfer| {
-            if transfer.is_traced {
-                events[transfer.index].text.clone()
-            } else {
-                transfer.text.clone()
-            }
-        };
-        let request = &transfers[first];
-        let is_next = |event: &&RunEvent| {
-            event.node == request.address.from && event.what == EventKind::Invoke
-        };
-        let end =
-            events.iter().skip(request.index).find(is_next).map_or(u64::MAX, |event| event.at);
-        let mut later = transfers[first..].iter().take_while(|transfer| transfer.at < end);
-        let again = later.position(|transfer| {
-            transfer.is_send
-                && transfer.address.from == request.address.from
-                && transfer.message.stream != request.message.stream
-                && text(transfer) == text(request)
-        });
-        for index in again.into_iter().flat_map(|offset| [first, first + offset]) {
-            transfers[index].mean(events, Meaning::Resent);
+        if let Some(again) = find_repeat(events, transfers, first) {
+            transfers[first].mean(events, Meaning::Resent);
+            transfers[again].mean(events, Meaning::Resent);
         }
     }
+}
+
+/// Returns the index of the transfer that repeats the request with the index `first`.
+fn find_repeat(events: &[RunEvent], transfers: &[Transfer], first: usize) -> Option<usize> {
+    let request = &transfers[first];
+    let sender = request.address.from;
+
+    // An equal request in the sender's next operation is no retry.
+    let is_next_call = |event: &&RunEvent| event.node == sender && event.what == EventKind::Invoke;
+    let next_call = events.iter().skip(request.index).find(is_next_call);
+    let end = next_call.map_or(u64::MAX, |event| event.at);
+
+    let mut later = transfers[first..].iter().take_while(|transfer| transfer.at < end);
+    let offset = later.position(|transfer| {
+        transfer.is_send
+            && transfer.address.from == sender
+            && transfer.message.stream != request.message.stream
+            && text_of(transfer, events) == text_of(request, events)
+    })?;
+    Some(first + offset)
+}
+
+/// Returns a transfer's description, which is in its event if it has one.
+fn text_of<'a>(transfer: &'a Transfer, events: &'a [RunEvent]) -> &'a str {
+    if transfer.is_traced { &events[transfer.index].text } else { &transfer.text }
 }
 
 /// Adds an event for each connection that ends while a request is unanswered.
@@ -78,20 +95,30 @@ pub(in crate::execution) fn add_hangups(
 ) {
     let mut waiting = unanswered(&trace.transfers);
     for &Closing { at, machine, peer, stream, verb } in &trace.closings {
-        let (number, is_server) = connection(stream);
+        let connection = connection_of(stream);
+        let was_waiting = waiting.remove(&connection).is_some();
         // A fault's error reply is an answer, and has its own line.
-        let is_unanswered =
-            waiting.remove(&number).is_some() && !trace.answers.contains_key(&(number as usize));
-        // A system's trace shows the end of the client's command instead.
+        if !was_waiting || trace.answers.contains_key(&(connection as usize)) {
+            continue;
+        }
+
+        // A closing names the stream that its machine reads, so the server's has the requests.
+        let is_server = carries_requests(stream);
         let is_hang_up = !is_server && verb != "times out";
-        let is_shown = is_unanswered && !(is_hang_up && input.is_system());
-        let Some(node) = topology.column(machine).filter(|_| is_shown) else { continue };
+        // A system's trace shows the end of the client's command instead.
+        if is_hang_up && input.is_system() {
+            continue;
+        }
+        let Some(node) = topology.column(machine) else { continue };
+
+        // If a fault has just hit the machine, its line already explains the closing.
         let index = events.partition_point(|event| event.at <= at);
         let mut recent =
             events[..index].iter().rev().take_while(|event| event.at + KILL_TIME >= at);
         if recent.any(|event| event.node == node && event.what == EventKind::Fault) {
             continue;
         }
+
         if is_hang_up {
             insert_mark(events, at, node, format!("hangs up on {}", topology.peer_name(peer)));
             continue;

@@ -9,7 +9,8 @@
 //!
 //! A message that is too long keeps the fields that tell it from others of its *shape*: those with
 //! the same outermost keys. First come the fields that differ from the previous message on its
-//! route, then those that differ anywhere in the run.
+//! *route* (its sender, with its receiver or file), then those that differ anywhere in the run.
+//! [`Rank`] has the whole order.
 
 mod value;
 
@@ -37,10 +38,60 @@ struct Parsed {
 /// What a run's messages have in common.
 #[derive(Default)]
 struct Shapes {
-    /// By shape and path: the field's first value, and whether it has had another.
-    fields: BTreeMap<(String, String), (String, bool)>,
-    /// The fields of the last message, by its route and its shape.
-    previous: BTreeMap<(String, String), BTreeSet<(String, String)>>,
+    fields: BTreeMap<FieldId, FieldHistory>,
+    /// The fields of the last message of each series.
+    previous: BTreeMap<Series, BTreeSet<FieldValue>>,
+}
+
+/// One field in all messages of one shape.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FieldId {
+    shape: String,
+    path: String,
+}
+
+/// The values that a field has had in the run.
+struct FieldHistory {
+    first: String,
+    /// Whether it has had a value other than the first.
+    varies: bool,
+}
+
+/// The messages of one shape on one route.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Series {
+    route: String,
+    shape: String,
+}
+
+/// A field of one message.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FieldValue {
+    path: String,
+    value: String,
+}
+
+impl FieldValue {
+    fn of(field: &Field<'_>) -> Self {
+        Self { path: field.path.clone(), value: field.value.to_owned() }
+    }
+}
+
+/// The reasons to leave a field out, strongest first. The field with the lowest rank is shown
+/// first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// Whether it is unchanged, and repeats the key and the value of an earlier field. A message
+    /// often has one fact several times, such as a term in each id of an entry.
+    is_redundant: bool,
+    /// Whether it is anything but a number.
+    is_text: bool,
+    /// Whether the previous message on its route had the same value, or there was none.
+    is_unchanged: bool,
+    /// Whether it has one value in the whole run.
+    is_constant: bool,
+    /// Its index in the message, which breaks ties.
+    index: usize,
 }
 
 /// Rewrites the text of each send and write that is JSON. Call this after decoding.
@@ -49,7 +100,9 @@ pub(in crate::execution) fn describe_json(trace: &mut Trace) {
     let all = Vec::from_iter(all.filter_map(|(carrier, bytes)| Some((carrier, parse(&bytes)?))));
 
     let mut shapes = Shapes::default();
-    all.iter().flat_map(|(_, parsed)| &parsed.messages).for_each(|json| shapes.learn(json));
+    for message in all.iter().flat_map(|(_, parsed)| &parsed.messages) {
+        shapes.learn(message);
+    }
 
     for (carrier, parsed) in all {
         match carrier {
@@ -81,6 +134,8 @@ fn parse(bytes: &[u8]) -> Option<Parsed> {
     // A binary length may itself contain the byte of a brace.
     let mut starts = (0..bytes.len().min(MAX_PREFIX)).filter(|start| bytes[*start] == b'{');
     let (start, messages) = starts.find_map(|at| Some((at, Json::parse_all(&bytes[at..])?)))?;
+
+    // A prefix such as `PUT ` is kept as the title, and a binary one is dropped.
     let prefix = &bytes[..start];
     let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || b" :_-".contains(byte);
     let is_text = prefix.ends_with(b" ") && prefix.iter().all(is_word);
@@ -89,15 +144,18 @@ fn parse(bytes: &[u8]) -> Option<Parsed> {
 }
 
 impl Shapes {
+    /// Records which fields of a message differ from those of earlier ones with its shape.
     fn learn(&mut self, message: &Json) {
         let shape = message.shape();
         for Field { path, value, .. } in message.fields() {
-            let known = self.fields.entry((shape.clone(), path));
-            let (first, varies) = known.or_insert_with(|| (value.to_owned(), false));
-            *varies |= first != value;
+            let known = self.fields.entry(FieldId { shape: shape.clone(), path });
+            let history =
+                known.or_insert_with(|| FieldHistory { first: value.to_owned(), varies: false });
+            history.varies |= history.first != value;
         }
     }
 
+    /// Formats the last messages of one send or write, which share the width of a line.
     fn describe(&mut self, route: &str, Parsed { title, messages }: &Parsed) -> String {
         let hidden = messages.len().saturating_sub(MAX_MESSAGES);
         let width = WIDTH / (messages.len() - hidden);
@@ -107,11 +165,12 @@ impl Shapes {
         format!("{title}{}", parts.join("; "))
     }
 
+    /// Formats as many fields of a message as fit into `width` characters.
     fn shorten(&mut self, route: &str, message: &Json, width: usize) -> String {
         let shape = message.shape();
         let fields = message.fields();
-        let current = fields.iter().map(|field| (field.path.clone(), field.value.to_owned()));
-        let previous = self.previous.insert((route.to_owned(), shape.clone()), current.collect());
+        let series = Series { route: route.to_owned(), shape: shape.clone() };
+        let previous = self.previous.insert(series, fields.iter().map(FieldValue::of).collect());
 
         let fits = |shown: &[bool]| message.format(shown).chars().count() <= width;
         let mut shown = vec![true; fields.len()];
@@ -119,23 +178,31 @@ impl Shapes {
             return message.format(&shown);
         }
 
-        // A message often has one fact several times, such as a term in each id of an entry.
         let mut facts = BTreeSet::new();
-        let mut order = Vec::from_iter(fields.iter().enumerate().map(|(index, field)| {
+        let mut ranks = Vec::new();
+        for (index, field) in fields.iter().enumerate() {
             let is_repeat = !facts.insert((field.key, field.value));
-            let entry = (field.path.clone(), field.value.to_owned());
-            let is_as_before = previous.as_ref().is_none_or(|fields| fields.contains(&entry));
-            let known = self.fields.get(&(shape.clone(), field.path.clone()));
-            let is_constant = known.is_some_and(|(_, varies)| !varies);
-            let is_text = field.value.parse::<f64>().is_err();
-            ((is_repeat && is_as_before, is_text, is_as_before, is_constant), index)
-        }));
-        order.sort_unstable();
+            let is_unchanged =
+                previous.as_ref().is_none_or(|fields| fields.contains(&FieldValue::of(field)));
+            let history =
+                self.fields.get(&FieldId { shape: shape.clone(), path: field.path.clone() });
+            ranks.push(Rank {
+                is_redundant: is_repeat && is_unchanged,
+                is_text: field.value.parse::<f64>().is_err(),
+                is_unchanged,
+                is_constant: history.is_some_and(|history| !history.varies),
+                index,
+            });
+        }
+        ranks.sort_unstable();
 
+        // Try each field in turn. One that is too long may be followed by a shorter one that fits.
         shown.fill(false);
-        for (_, index) in order {
+        for Rank { index, .. } in ranks {
             shown[index] = true;
-            shown[index] = fits(&shown);
+            if !fits(&shown) {
+                shown[index] = false;
+            }
         }
         message.format(&shown)
     }

@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use wire::{Decoder, HTTP2_PREFACE, Language, Message, opaque};
 use world::EventKind;
+use world::parts::ErrorStatus;
 
 /// The most characters of a message that an event has.
 const MAX_TEXT: usize = 60_000;
@@ -51,7 +52,9 @@ pub(in crate::execution) fn commit_times(exchanges: &[Exchange]) -> Vec<u64> {
                 Intent::End => has_written,
                 _ => false,
             };
-            times.extend(commits.then_some(exchange.sent_at));
+            if commits {
+                times.push(exchange.sent_at);
+            }
 
             // Without autocommit, as with MySQL's drivers, a transaction has an end but no begin.
             has_written |= exchange.intent == Intent::Write;
@@ -204,11 +207,21 @@ fn is_plain_line(bytes: &[u8]) -> bool {
     bytes.len() <= MAX_PLAIN_LINE && bytes.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\n'))
 }
 
+/// The last send of a request that a fault has answered before the request was complete.
+struct CutShort {
+    transfer: usize,
+    /// The HTTP status of the fault's reply.
+    status: ErrorStatus,
+}
+
 /// The texts that the transfers have been given so far.
 #[derive(Default)]
 struct Labels {
     /// The messages that end in each transfer, by its index. Empty if it has only a part of one.
     texts: BTreeMap<usize, Vec<String>>,
+    /// The text of each transfer in a protocol without a decoder, by its index.
+    opaque_texts: BTreeMap<usize, String>,
+    cut_short: Vec<CutShort>,
     /// Becomes [`Decoded::names`].
     names: BTreeMap<u64, String>,
 }
@@ -245,8 +258,6 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
     let mut decoder = Decoder::default();
     let mut labels = Labels::default();
     let mut exchanges = Vec::new();
-    let mut opaque_texts = BTreeMap::new();
-    let mut cut_short = Vec::new();
 
     for (&stream, requests) in captured.iter() {
         // Connection `n` has the streams `2n` and `2n + 1`. Both are decoded together, so visit
@@ -261,10 +272,11 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
         let is_http2 = requests.starts_with(HTTP2_PREFACE);
         let is_opaque = decoded.is_empty() && !is_http2 && !opaque::is_encrypted(requests);
         if is_opaque && topology.runs_programs() {
-            opaque_texts.extend(streams.describe_opaque(stream, requests));
-            opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
+            labels.opaque_texts.extend(streams.describe_opaque(stream, requests));
+            labels.opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
         }
 
+        // The error reply that a fault has forged on this connection, until a request claims it.
         let mut answer = trace.answers.get(&(connection as usize));
         for mut exchange in decoded {
             // Mask before shortening, which could cut a secret in two.
@@ -273,12 +285,13 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
             }
             let Some(mut summary) = streams.summarize(connection, &exchange) else { continue };
 
-            // An error belongs to the first request whose reply does not end before it.
+            // That reply belongs to the first request whose real reply does not end before it.
             let reply_end = exchange.reply.as_ref().map(|reply| reply.bytes.end as u64);
             let own = answer.take_if(|answer| reply_end.is_none_or(|end| end > answer.sequence));
             summary.forged_status = own.map(|answer| answer.status.into());
 
-            // A name can reach a saved case, and a password in protobuf has no key to find.
+            // The name may end up in a saved case. For HTTP/2 it is only the path, because a
+            // password in a protobuf body has no key by which it could be masked.
             let name = format!("`{}`", if is_http2 { &summary.object } else { &summary.request });
             labels.add(&streams, stream, &exchange.request, &name);
             if let Some(reply) = &exchange.reply {
@@ -289,24 +302,36 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
         }
 
         // A request that expects `100 Continue` gets its error before it is complete.
-        let last_send = streams.at(End::Sender { stream }).last();
-        cut_short.extend(last_send.copied().zip(answer.map(|answer| answer.status)));
+        if let Some(answer) = answer
+            && let Some(&transfer) = streams.at(End::Sender { stream }).last()
+        {
+            labels.cut_short.push(CutShort { transfer, status: answer.status });
+        }
 
         if is_http2 && cfg!(feature = "http2") {
             labels.add_other_frames(&streams, connection);
         }
     }
 
+    let names = std::mem::take(&mut labels.names);
+    write_labels(trace, labels);
+    Decoded { exchanges, names }
+}
+
+/// Replaces the texts of the transfers in the trace.
+fn write_labels(trace: &mut Trace, labels: Labels) {
     for (index, texts) in labels.texts {
         let text = if texts.is_empty() { PART.to_owned() } else { texts.join("; ") };
         let connection = trace.transfers[index].message.stream / 2;
         set_text(trace, index, format!("#{connection} {text}"));
         trace.transfers[index].mean(&mut trace.events, Meaning::Decoded);
     }
-    for (index, text) in opaque_texts {
+
+    for (index, text) in labels.opaque_texts {
         set_text(trace, index, text);
     }
-    for (index, status) in cut_short {
+
+    for CutShort { transfer: index, status } in labels.cut_short {
         let transfer = &mut trace.transfers[index];
         let text = match transfer.is_traced {
             true => &mut trace.events[transfer.index].text,
@@ -314,7 +339,6 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
         };
         text.insert_str(0, &format!("(not delivered, and gets {status}) "));
     }
-    Decoded { exchanges, names: labels.names }
 }
 
 /// Replaces the raw bytes in a transfer's line with a decoded text.

@@ -1,20 +1,23 @@
 //! Records the events of a run, and prepares them for a reader.
 //!
+//! A *story* is the trace of a run as a report shows it.
+//!
 //! `records` does the recording. The other modules explain or shorten the events.
 //!
 //! - `records`: turns the kernel's records into events
+//! - `finished`: takes the events out of the trace after the run
 //! - `causes`: the call or fault that each event stems from
 //! - `messages`: decodes the bytes that were sent
-//! - `json`: shortens the messages and records that are JSON
+//! - `json`: shortens the sends and writes that are JSON
 //! - `hangups`: requests that lose their connection
 //! - `cancellations`: messages that arrive in parts, and futures that are dropped
-//! - `stuck`: the awaits at which tasks wait for good
+//! - `stuck`: the awaits at which tasks are stuck
 //! - `repeats`: merges repeated file events in the trace
-//! - `transactions`: merges those of SQLite
+//! - `transactions`: merges SQLite's file events into transactions
 //! - `details`: describes preemptions, lost writes and system calls
 //! - `annotations`: adds the details that only a report needs
 //! - `fault_lengths`: the time for which each fault has really lasted
-//! - `fault_names`: names faults as the test does, and tells them from holds
+//! - `fault_names`: names faults as the test does, and tags holds and preemptions
 //! - `logs`: the service's own `tracing` events
 //! - `start_logs`: explains a first run that has failed
 
@@ -24,6 +27,7 @@ pub(super) mod causes;
 pub(super) mod details;
 mod fault_lengths;
 pub(super) mod fault_names;
+mod finished;
 pub(super) mod hangups;
 pub(super) mod json;
 pub(super) mod logs;

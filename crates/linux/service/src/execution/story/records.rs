@@ -1,35 +1,25 @@
-//! Adds events and the kernel's records to a run's trace, and takes them out after the run.
+//! Adds events and the kernel's records to a run's trace.
 //!
 //! The kernel keeps a *record* of each system call that matters, and of each fault that it injects.
 //! The trace *catches up* with those before each event of the harness's own, so that it stays in
 //! order. Every record is part of the digest, but only some become events. A send or a receive
 //! between two machines also becomes a *transfer*.
 
-use super::causes::{attribute, mark_late};
-use super::details::{describe_losses, describe_preemptions};
-use super::fault_lengths::correct_fault_lengths;
-use super::hangups::mark_resent;
-use super::repeats::{Site, merge_repeats};
 use crate::evidence::Fact;
 use crate::execution::state::State;
-use crate::execution::state::trace::{Carrier, RunEvent, Transfer};
+use crate::execution::state::trace::{Carrier, Transfer};
 use crate::scenario::event::EventData;
 use checkers::Verdict;
 use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record};
 use node::NodeId;
 use std::hash::Hash;
-use std::iter::from_fn;
-use std::path::Path;
 use std::time::Duration;
-use world::parts::{Syscall, Tag, nanos};
+use world::parts::{Syscall, Tag};
 use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
 
-/// The time after which a story points out that a message is still unread, in nanoseconds.
-const SLOW_READ: u64 = 50_000_000;
-
 impl State {
-    /// Adds an event to the digest and to the trace.
+    /// Adds an event of the harness's own to the trace. `about` goes into the digest with it.
     pub(in crate::execution) fn note(
         &mut self,
         what: EventKind,
@@ -101,23 +91,33 @@ impl State {
             }
         };
 
-        // A client's calls and results are traced separately, and the test's body is not traced.
-        let node = node.filter(|node| match activity {
-            Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
-            Activity::Break(_) | Activity::Answer(_) | Activity::Lookup(_) => true,
-            Activity::Send | Activity::Receive if peer.is_none() => false,
-            _ => self.topology.is_node(*node),
-        });
+        let node = node.filter(|node| self.has_event(activity, *node, peer));
         if let Some(address) = address {
             self.add_transfer(&mut record, address, node.is_some());
         }
 
         let Some(node) = node else {
-            return self.trace.hash(&(activity, &record.text, payload));
+            self.trace.hash(&(activity, &record.text, payload));
+            return;
         };
-        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_) | Activity::Answer(_)));
+        // The text of a fault on a connection already names the peer.
+        let peer = match activity {
+            Activity::Break(_) | Activity::Answer(_) => None,
+            _ => peer,
+        };
         let event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &record.text) };
         self.add_record_event(event, record);
+    }
+
+    /// Returns whether a record of this machine becomes an event.
+    fn has_event(&self, activity: Activity, node: NodeId, peer: Option<NodeId>) -> bool {
+        match activity {
+            Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
+            Activity::Break(_) | Activity::Answer(_) | Activity::Lookup(_) => true,
+            Activity::Send | Activity::Receive if peer.is_none() => false,
+            // A client's calls and results are traced separately, and the test's body is not.
+            _ => self.topology.is_node(node),
+        }
     }
 
     /// Records that a fault on a connection or a name takes effect, and adds the peer to the
@@ -131,7 +131,9 @@ impl State {
     ) -> EventKind {
         let at = record.at;
         let is_answer = record.activity == Activity::Answer(id);
-        self.faults.service.answered.extend(peer.filter(|_| is_answer));
+        if is_answer {
+            self.faults.service.answered.extend(peer);
+        }
         if let Some((one, other)) = node.zip(peer)
             && self.input.is_system()
         {
@@ -141,14 +143,15 @@ impl State {
         if let Some(peer) = record.peer {
             let peer = self.topology.peer_name(peer);
             record.text = match is_answer {
-                true => format!("{}, for {peer}{}", record.text, self.repeats_of(id)),
+                true => format!("{}, for {peer}{}", record.text, self.describe_repeats(id)),
                 false => format!("connection with {peer} {}", record.text),
             };
         }
         if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }
     }
 
-    /// Takes a record's message, if it has one. `is_traced` says that its event comes next.
+    /// Moves a record's message, if it has one, into a new transfer. `is_traced` says that the
+    /// record also becomes an event, which must be the next one.
     fn add_transfer(&mut self, record: &mut Record, address: Address, is_traced: bool) {
         let Some(message) = record.message.take() else { return };
         if let Some(bytes) = record.json.take() {
@@ -169,7 +172,7 @@ impl State {
         self.note_reply();
     }
 
-    /// Appends the event of a record, and notes what that shows.
+    /// Appends the event of a record, and updates the counters and the findings that it affects.
     fn add_record_event(&mut self, mut event: TraceEvent, record: Record) {
         let Record { activity, text, file, json, payload, number, .. } = record;
         let index = self.trace.events.len();
@@ -204,8 +207,9 @@ impl State {
         }
     }
 
-    /// Announces the repeats of an error reply, in its first line.
-    fn repeats_of(&self, id: u32) -> String {
+    /// Returns the text that announces the repeats of an `error_reply` fault. Only the fault's
+    /// first event has it.
+    fn describe_repeats(&self, id: u32) -> String {
         let is_first = self.faults.service.started().get(&id).is_some_and(|fault| !fault.has_hit);
         let fault = self.input.service_fault(id);
         match fault.and_then(|(_, mut fault)| fault.repeats().copied()) {
@@ -228,82 +232,15 @@ impl State {
             PacketFault::Loss => Kind::Loss,
         };
         *text = format!("{}: {text}", world::describe(&kind));
+
         let Some(index) = index else {
             self.trace.drawn.extend(address.map(|address| Drawn { address, kind }));
             return None;
         };
+
         self.faults.plan.strike(index);
         self.faults.plan.effective(index);
         Some(Origin::Fault(self.faults.plan.fault(index).id))
-    }
-
-    /// Takes the events. With `package`, each gets the line of that package which caused it, and
-    /// repeated writes are merged. Call this after the run.
-    pub(in crate::execution) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
-        correct_fault_lengths(&mut self.trace, &self.input, &self.faults, &self.topology);
-        let mut events = std::mem::take(&mut self.trace.events);
-        describe_preemptions(&self.trace, &self.input, &mut events);
-        describe_losses(&self.trace, &self.input, &mut events, package.is_some());
-        let Some(package) = package else { return events };
-
-        // The lines of a test are only noise, unless it is its own client.
-        let folders: &[_] = if self.input.settings().solo {
-            &["src", "examples", "tests"]
-        } else {
-            &["src", "examples"]
-        };
-        let lines = kernel::source_lines(package, folders);
-
-        // A reaction may have to connect first, which takes a round trip.
-        let slowest = self.input.case().map_or(0, |case| nanos(case.network.slowest));
-        let has_programs = self.topology.runs_programs();
-        let is_disturbed = |event: &&RunEvent| {
-            matches!(event.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
-        };
-        mark_resent(&mut events, &mut self.trace.transfers);
-        if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
-            let until = last.at;
-            mark_late(&mut events, &mut self.trace.transfers, 2 * slowest + SLOW_READ, until);
-        }
-        let nodes = self.topology.node_count();
-        let added = attribute(&mut events, &self.trace.transfers, nodes, 2 * slowest, has_programs);
-
-        let mut sites = vec![None; events.len()];
-        for (index, number, file) in &self.trace.records {
-            let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
-            events[*index].text += &line;
-            sites[*index] = file.as_deref().map(|file| Site { file, line });
-        }
-
-        let mut added = added.into_iter().peekable();
-        let mut merged = Vec::new();
-        for (index, event) in events.into_iter().zip(sites).enumerate() {
-            merged.extend(
-                from_fn(|| added.next_if(|entry| entry.0 == index)).map(|entry| (entry.1, None)),
-            );
-            merged.push(event);
-        }
-        merge_repeats(merged)
-    }
-
-    /// Takes the events, without their text. Each send has the address of its packet, and the
-    /// clients' sends come last. Call this after the run.
-    pub(in crate::execution) fn take_data(&mut self) -> Vec<RunEvent> {
-        let mut events = self.take_events(None);
-        events.iter_mut().for_each(|event| event.text.clear());
-        for send in self.trace.transfers.iter().filter(|transfer| transfer.is_send) {
-            let Address { from, to, origin, nth } = send.address;
-            let index = if send.is_traced { send.index } else { events.len() };
-            events.extend(
-                (!send.is_traced)
-                    .then(|| TraceEvent::new(send.at, from, EventKind::Send, "").into()),
-            );
-            let event = &mut events[index].trace;
-            event.peer = Some(to);
-            event.origin = Some(origin);
-            event.nth = nth;
-        }
-        events
     }
 
     /// Ends the trace, if that has not happened. The run's verdict is then `verdict`.

@@ -1,7 +1,8 @@
 //! Says where the tasks of a run that is stuck are waiting.
 //!
 //! A waiting task has no thread, so no stack shows it. But dropping it reveals its `await`s. So
-//! once the run is over, each closure's runtime is shut down while the kernel watches the drops.
+//! once the run is over, the runtime of each in-process node is shut down while the kernel watches
+//! the drops.
 
 use crate::execution::machines::runtimes::SHUTDOWN_TIME;
 use crate::execution::state::SharedRun;
@@ -9,15 +10,14 @@ use crate::execution::state::topology::Topology;
 use crate::job::Job;
 use crate::scenario::Config;
 use kernel::{DroppedFuture, ThreadDescription, Unwatched, control};
-use std::fmt::Write as _;
 use std::path::Path;
 use world::parts::nanos;
 
 /// The most groups of tasks to show for one machine.
 const MAX_GROUPS: usize = 12;
 
-/// Returns whether the drops of a whole run can be watched. That would disturb the steps and
-/// the breakpoints of preemptions.
+/// Returns whether the drops of a whole run can be watched. They cannot if the case preempts
+/// threads by single-stepping or with breakpoints, which watching would disturb.
 pub(in crate::execution) fn may_watch_drops(Job { case, options, .. }: &Job) -> bool {
     let is_stepped = |Config { choices, .. }: &Config| {
         choices.stepping.is_some()
@@ -53,7 +53,8 @@ impl SharedRun {
             let tasks = Vec::from_iter(futures.iter().filter(|future| future.machine == machine));
             text += &format_tasks(&state.topology.peer_name(machine), &tasks);
 
-            // Beside its tasks, a thread that only waits for work says nothing.
+            // If tasks are shown, a thread outside the user's code, such as an idle worker, is
+            // noise.
             let own = threads.iter().filter(|thread| thread.machine == machine);
             let is_shown = |thread: &&ThreadDescription| thread.is_in_user_code || tasks.is_empty();
             text.extend(own.filter(is_shown).map(|thread| thread.text.as_str()));
@@ -62,9 +63,14 @@ impl SharedRun {
                 text += &explain_missing_tasks(&state.topology, machine);
             }
         }
-        // A program's threads are in another process, which this build says nothing about.
-        let has_closures = threads.iter().any(|thread| !thread.is_of_program);
-        text + &watch.err().filter(|_| has_closures).map(explain_unwatched).unwrap_or_default()
+
+        // The reason is about this build, so it is irrelevant if all threads belong to programs,
+        // which run in other processes.
+        let has_own_threads = threads.iter().any(|thread| !thread.is_of_program);
+        if has_own_threads && let Err(why) = watch {
+            text += &explain_unwatched(why);
+        }
+        text
     }
 }
 
@@ -99,32 +105,41 @@ fn explain_unwatched(why: Unwatched) -> String {
     format!("\n  note     these are threads. The awaits of tasks are not shown, because {why}")
 }
 
+/// Tasks that wait at the same lines.
+struct Group {
+    places: String,
+    count: usize,
+}
+
 /// Formats a machine's tasks. Those that wait at the same lines are merged.
 fn format_tasks(machine: &str, tasks: &[&DroppedFuture]) -> String {
-    let mut groups: Vec<(String, usize)> = Vec::new();
+    let mut groups: Vec<Group> = Vec::new();
     for task in tasks {
-        let text = format_places(task);
-        match groups.iter_mut().find(|(known, _)| *known == text) {
-            Some((_, count)) => *count += 1,
-            None => groups.push((text, 1)),
+        let places = format_places(task);
+        match groups.iter_mut().find(|group| group.places == places) {
+            Some(group) => group.count += 1,
+            None => groups.push(Group { places, count: 1 }),
         }
     }
     // A task that is stuck in its work has longer chains than one that waits for work.
-    groups.sort_by_key(|(text, _)| std::cmp::Reverse(text.len()));
+    groups.sort_by_key(|group| std::cmp::Reverse(group.places.len()));
 
     let mut text = String::new();
-    for (places, count) in groups.iter().take(MAX_GROUPS) {
-        let _ = match count {
-            1 => write!(text, "\n  {machine}, 1 task, waits at {places}"),
-            _ => write!(text, "\n  {machine}, {count} tasks, wait at {places}"),
+    for Group { places, count } in groups.iter().take(MAX_GROUPS) {
+        text += &match count {
+            1 => format!("\n  {machine}, 1 task, waits at {places}"),
+            _ => format!("\n  {machine}, {count} tasks, wait at {places}"),
         };
     }
-    if let hidden @ 1.. = groups.iter().skip(MAX_GROUPS).map(|(_, count)| count).sum::<usize>() {
-        let _ = write!(text, "\n  {machine}, {hidden} more tasks");
+
+    let hidden: usize = groups.iter().skip(MAX_GROUPS).map(|group| group.count).sum();
+    if hidden > 0 {
+        text += &format!("\n  {machine}, {hidden} more tasks");
     }
     text
 }
 
+/// Formats the `await`s at which a task waits, and those of the unfinished futures that it holds.
 fn format_places(task: &DroppedFuture) -> String {
     let format = |chain: &Vec<String>| chain.join(", from ");
     let mut awaits = Vec::from_iter(task.awaits.iter().map(format));

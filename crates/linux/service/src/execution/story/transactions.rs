@@ -2,6 +2,9 @@
 //!
 //! Its writes to the log, the index and the database say little to a reader. A transaction is all
 //! that one thread does to those files until the machine next releases a lock.
+//!
+//! The trace's events do not name their threads, so this also reads the run's [`Effect`]s: its
+//! system calls, in order of time. A *side file* is a log or an index beside a database.
 
 use crate::execution::state::input::Input;
 use crate::execution::state::topology::Topology;
@@ -26,6 +29,7 @@ pub(in crate::execution) fn join_transactions(
         return;
     }
 
+    // A file counts as a database if its machine has used one of its side files.
     let databases = BTreeSet::from_iter(
         effects.iter().filter_map(|effect| Some((effect.node, effect.side_file()?.0))),
     );
@@ -33,6 +37,7 @@ pub(in crate::execution) fn join_transactions(
         return;
     }
 
+    // The transactions that have their event, and how many effects each machine's events cover.
     let mut shown = BTreeSet::new();
     let mut seen_until = BTreeMap::new();
     let mut joined = Vec::new();
@@ -53,7 +58,7 @@ pub(in crate::execution) fn join_transactions(
                 && effect.label.starts_with("write")
                 && matches!(effect.side_file(), Some((_, SideFile::Log)));
             if is_log_write && shown.insert((effect.node, effect.thread, effect.epoch)) {
-                joined.push(transaction(topology, &event, effect, &effects[index..]));
+                joined.push(transaction_event(topology, &event, effect, &effects[index..]));
             }
         }
     }
@@ -61,12 +66,13 @@ pub(in crate::execution) fn join_transactions(
 }
 
 /// Returns the event for the transaction that begins with an effect, in place of a file event.
-fn transaction(
+fn transaction_event(
     topology: &Topology,
     replaced: &RunEvent,
     first: &Effect,
     later: &[Effect],
 ) -> RunEvent {
+    // If the thread's next send goes to a client, it is the reply for which this has run.
     let own = later.iter().filter(|other| (other.node, other.thread) == (first.node, first.thread));
     let clients = topology.client_range();
     let next_send = own.filter_map(|other| other.sent).next();
@@ -85,10 +91,14 @@ fn transaction(
 fn cause_of<'a>(event: &RunEvent, begun: &'a [Effect]) -> Option<&'a Effect> {
     let is_file_event = matches!(event.what, EventKind::Persist | EventKind::Force)
         || event.what == EventKind::Mark && event.tag().is_none();
+    if !is_file_event {
+        return None;
+    }
+
     let is_cause = |effect: &&Effect| {
         effect.node == event.node && effect.sent.is_none() && !effect.label.starts_with("read ")
     };
-    is_file_event.then(|| begun.iter().rfind(is_cause)).flatten()
+    begun.iter().rfind(is_cause)
 }
 
 /// Returns the name of an effect's file, without the ending of a log or an index.
