@@ -1,4 +1,8 @@
 //! Finds the image for this processor among an archive's indexes and manifests.
+//!
+//! In OCI's terms, an *index* lists manifests or further indexes, often one for each platform. A
+//! *manifest* names the configuration and the layers of one image. `docker save` also writes a
+//! `manifest.json` in a format of its own.
 
 use crate::archive::{Archive, Location};
 use crate::config::{Config, Document};
@@ -63,28 +67,33 @@ impl Descriptor {
 /// Finds the one image that has this tag and can run.
 pub(crate) fn select(archive: &Archive, tag: Option<&str>) -> Result<Contents> {
     let mut search = Search { archive, visited: 0, platforms: BTreeSet::new() };
-    let (saved, index) = (Location::Fixed("manifest.json"), Location::Fixed("index.json"));
+    let saved = Location::Fixed("manifest.json");
+    let index = Location::Fixed("index.json");
+
     let mut found = Vec::new();
     match archive {
-        Archive::Flat(_) => found.extend(search.manifest(&saved)?),
-        Archive::Layout(_) => found = search.top_index(&index, tag)?,
+        Archive::Flat(_) => found.extend(search.read_manifest(&saved)?),
+        Archive::Layout(_) => found = search.read_top_index(&index, tag)?,
         Archive::Tar { .. } => {
-            let (has_saved, has_index) =
-                (archive.open(&saved).is_ok(), archive.open(&index).is_ok());
+            let has_saved = archive.open(&saved).is_ok();
+            let has_index = archive.open(&index).is_ok();
             if has_saved {
-                for image in archive.json::<Vec<Saved>>(&saved)?.0 {
+                let (images, _) = archive.json::<Vec<Saved>>(&saved)?;
+                for image in images {
                     let layers = image.layers.into_iter().flatten().map(Location::Member).collect();
-                    found.extend(search.image(&Location::Member(image.config), layers)?);
+                    found.extend(search.read_image(&Location::Member(image.config), layers)?);
                 }
             } else if !has_index {
                 bail!("it has no `manifest.json`: expected the output of `docker save`");
             }
             // `manifest.json` has only one platform of a multi-platform image.
             if found.is_empty() && has_index {
-                found = search.top_index(&index, None)?;
+                found = search.read_top_index(&index, None)?;
             }
         }
     }
+
+    // An archive may list one image several times, as with several tags.
     found.dedup_by(|a, b| (&a.config, &a.diff_ids) == (&b.config, &b.diff_ids));
     match found.len() {
         0 if search.platforms.is_empty() => bail!("it contains no image"),
@@ -98,16 +107,20 @@ fn list(names: &BTreeSet<String>) -> String {
     escape(Vec::from_iter(names.iter().map(String::as_str)).join(", "))
 }
 
+/// A walk through an archive's indexes and manifests.
 struct Search<'a> {
     archive: &'a Archive,
+    /// The number of documents read, which is limited because the archive is untrusted.
     visited: usize,
     /// The other platforms that were seen.
     platforms: BTreeSet<String>,
 }
 
 impl Search<'_> {
-    fn top_index(&mut self, index: &Location, tag: Option<&str>) -> Result<Vec<Contents>> {
-        let mut all = self.archive.json::<Manifest>(index)?.0.manifests.unwrap_or_default();
+    /// Returns the runnable images of the outermost index, or only those with `tag`.
+    fn read_top_index(&mut self, index: &Location, tag: Option<&str>) -> Result<Vec<Contents>> {
+        let (index, _) = self.archive.json::<Manifest>(index)?;
+        let mut all = index.manifests.unwrap_or_default();
         let tags = BTreeSet::from_iter(all.iter().filter_map(Descriptor::tag).map(str::to_owned));
         match tag {
             Some(_) if tags.is_empty() => bail!("it has no tags"),
@@ -118,8 +131,13 @@ impl Search<'_> {
             }
             None => {}
         }
+
         let manifests = self.runnable(all);
-        manifests.iter().filter_map(|location| self.manifest(location).transpose()).collect()
+        let mut images = Vec::new();
+        for location in &manifests {
+            images.extend(self.read_manifest(location)?);
+        }
+        Ok(images)
     }
 
     /// Keeps the manifests that may be for our platform, at its lowest variant. An archive often
@@ -136,6 +154,7 @@ impl Search<'_> {
         kept.map(|manifest| Location::Blob(manifest.digest.clone())).collect()
     }
 
+    /// Returns whether a platform is ours, and records any other for the error message.
     fn accepts(&mut self, os: &str, architecture: &str) -> bool {
         let platform = format!("{os}/{architecture}");
         // Attestations and signatures have no platform.
@@ -145,7 +164,8 @@ impl Search<'_> {
         platform == PLATFORM
     }
 
-    fn count(&mut self) -> Result<()> {
+    /// Counts a document, and fails at the limit.
+    fn count_visit(&mut self) -> Result<()> {
         self.visited += 1;
         if self.visited > limits::MANIFESTS {
             bail!("it has more than the limit of {} manifests", limits::MANIFESTS);
@@ -153,27 +173,38 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn manifest(&mut self, location: &Location) -> Result<Option<Contents>> {
-        self.count()?;
+    /// Returns the image of a manifest if it can run, or the first such image of a nested index.
+    fn read_manifest(&mut self, location: &Location) -> Result<Option<Contents>> {
+        self.count_visit()?;
         let (manifest, _) = self.archive.json::<Manifest>(location)?;
         if let Some(config) = manifest.config {
             let layers =
                 manifest.layers.into_iter().flatten().map(|layer| Location::Blob(layer.digest));
-            return self.image(&Location::Blob(config.digest), layers.collect());
+            return self.read_image(&Location::Blob(config.digest), layers.collect());
         }
+
         let manifests = self.runnable(manifest.manifests.unwrap_or_default());
-        manifests.iter().find_map(|location| self.manifest(location).transpose()).transpose()
+        for location in &manifests {
+            if let Some(image) = self.read_manifest(location)? {
+                return Ok(Some(image));
+            }
+        }
+        Ok(None)
     }
 
-    fn image(&mut self, config: &Location, layers: Vec<Location>) -> Result<Option<Contents>> {
-        self.count()?;
+    /// Reads an image's configuration. Returns `None` if it is for another platform.
+    fn read_image(&mut self, config: &Location, layers: Vec<Location>) -> Result<Option<Contents>> {
+        self.count_visit()?;
         let (document, _) = self.archive.json::<Document>(config)?;
-        let (os, architecture) = (document.os, document.architecture);
-        if !self.accepts(&os.unwrap_or_default(), &architecture.unwrap_or_default()) {
+        let os = document.os.unwrap_or_default();
+        let architecture = document.architecture.unwrap_or_default();
+        if !self.accepts(&os, &architecture) {
             return Ok(None);
         }
+
         let diff_ids = document.rootfs.and_then(|rootfs| rootfs.diff_ids).unwrap_or_default();
-        let (count, expected) = (layers.len(), diff_ids.len());
+        let count = layers.len();
+        let expected = diff_ids.len();
         if count != expected {
             bail!("its manifest and its configuration list {count} and {expected} layers");
         } else if count > limits::LAYERS {

@@ -30,19 +30,20 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
-    /// Returns a value that changes with the layers and the settings. Docker's id also covers
-    /// attestations, which differ in each build. Podman's `Config` lacks the health check.
+    /// Returns a value that changes with the layers and the settings.
+    ///
+    /// For Docker that is a hash of both, because its id also covers attestations, which differ in
+    /// each build. For Podman it is the id, because its `Config` lacks the health check.
     pub(crate) fn version(&self) -> String {
-        match (
-            self.engine,
-            &self.root["Layers"],
-            Settings::deserialize(&self.config).map(Settings::normalize),
-        ) {
-            ("docker", Value::Array(layers), Ok(Ok(config))) if !layers.is_empty() => {
-                Digest::of(json!([layers, config]).to_string()).to_string()
-            }
-            _ => self.id.clone(),
+        if self.engine == "docker"
+            && let Value::Array(layers) = &self.root["Layers"]
+            && !layers.is_empty()
+            && let Ok(settings) = Settings::deserialize(&self.config)
+            && let Ok(config) = settings.normalize()
+        {
+            return Digest::of(json!([layers, config]).to_string()).to_string();
         }
+        self.id.clone()
     }
 
     /// Returns the reference by digest, preferably in the repository that `name` is in.
@@ -78,6 +79,7 @@ impl Tools<'_> {
             if let Ok(described) = output(self.command(engine, &["image", "inspect", name])) {
                 return parse(engine, &described).map(Some);
             }
+
             // `inspect` has one exit code for a missing image and for a missing daemon.
             match output(self.command(engine, &["version"])) {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
@@ -88,6 +90,7 @@ impl Tools<'_> {
                 }
                 Ok(_) => {}
             }
+
             let name = if engine == "podman" { &qualify(name) } else { name };
             (self.progress)(&format!("pulling {name} with {engine}"));
             let pull = self.command(engine, &["pull", "--platform", PLATFORM, name]);
@@ -107,6 +110,7 @@ impl Tools<'_> {
                 return parse(engine, &described).map(Some);
             }
         }
+
         let arguments = ["inspect", "--type", "image", "--format", "{{.FromImageID}}", name];
         let id = output(self.command("buildah", &arguments)).ok().map(|id| escape(id.trim_ascii()));
         let id = id.filter(|id| repository(id).is_ok());
@@ -143,6 +147,7 @@ impl Tools<'_> {
             Some((_, digest)) => format!("docker://{}@{digest}", repository(name)?),
             None => format!("docker://{name}"),
         };
+
         let processor = PLATFORM.trim_start_matches("linux/");
         let arguments = ["--override-os", "linux", "--override-arch", processor, "copy", &from];
         let mut copy = self.command("skopeo", &arguments);
@@ -165,8 +170,12 @@ pub(crate) fn follow(
     command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
     let mut child = command.spawn()?;
     drop(command); // It holds the pipe open.
-    // If the command ends early, its own error is the one to report.
-    _ = child.stdin.take().map(|mut stdin| stdin.write_all(input.as_bytes()));
+
+    if let Some(mut stdin) = child.stdin.take() {
+        // If the command ends early, its own error is the one to report.
+        _ = stdin.write_all(input.as_bytes());
+    }
+
     let mut last = String::new();
     for line in BufReader::new(reader).split(b'\n').map_while(Result::ok) {
         if !line.trim_ascii().is_empty() {
@@ -174,6 +183,7 @@ pub(crate) fn follow(
             progress(&last);
         }
     }
+
     let status = child.wait()?;
     if status.success() { Ok(()) } else { Err(io::Error::other(format!("{last} ({status})"))) }
 }
@@ -188,6 +198,7 @@ pub(crate) fn output(mut command: Command) -> io::Result<Vec<u8>> {
     Err(io::Error::other(format!("{} ({})", escape(last), output.status)))
 }
 
+/// Parses the output of `image inspect`, and checks that the image is for this platform.
 fn parse(engine: &'static str, described: &[u8]) -> Result<Stored> {
     let images = serde_json::from_slice::<Vec<Stored>>(described).unwrap_or_default();
     let Some(image) = images.into_iter().find(|image| repository(&image.id).is_ok()) else {

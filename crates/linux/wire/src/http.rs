@@ -4,6 +4,8 @@
 //! statuses of `[requests]`. A fault can cut a connection anywhere, so a message counts only once
 //! all of it is there. `httparse` reads the *head*: the first line and the headers. Parsing is
 //! lenient, because rejecting a sloppy request is up to the server under test.
+//!
+//! A request's *title* is its method and its target, as in `GET /orders`.
 
 mod connection;
 mod conversation;
@@ -26,6 +28,8 @@ pub(super) const SHOWN_HEADERS: [&str; 3] = ["Idempotency-Key", "If-Match", "If-
 /// The empty line after the headers.
 const HEAD_END: &[u8] = b"\r\n\r\n";
 
+/// The [`Frame::status`] of a request.
+const NO_STATUS: u16 = 0;
 const SWITCHING_PROTOCOLS: u16 = 101;
 const NO_CONTENT: u16 = 204;
 const NOT_MODIFIED: u16 = 304;
@@ -60,7 +64,7 @@ impl Frame {
         let _leading_whitespace = stream.take(bytes.len() - bytes.trim_ascii_start().len())?;
 
         let head = stream.take(request_head_len(stream.rest)?)?;
-        let frame = Self::new(head, 0);
+        let frame = Self::new(head, NO_STATUS);
         let length = frame.body_length("");
         frame.with_body(length, stream)
     }
@@ -112,7 +116,7 @@ impl Frame {
         match self.header("content-length").and_then(|len| len.parse().ok()) {
             Some(len) => BodyLength::Fixed(len),
             // Without a length, a request has no body, but a response takes the rest of the stream.
-            None if self.status == 0 => BodyLength::Fixed(0),
+            None if self.status == NO_STATUS => BodyLength::Fixed(0),
             None => BodyLength::UntilClose,
         }
     }
@@ -176,7 +180,8 @@ fn request_head_len(bytes: &[u8]) -> Option<usize> {
     find(stream.until(b"\n")?, b" HTTP/1.")?;
     let line_len = bytes.len() - stream.rest.len();
 
-    let repaired_len = parse_request_head(&[VALID_LINE, stream.rest].concat()).ok()??;
+    let repaired = [VALID_LINE, stream.rest].concat();
+    let Ok(Some(repaired_len)) = parse_request_head(&repaired) else { return None };
     Some(repaired_len - VALID_LINE.len() + line_len)
 }
 
@@ -243,6 +248,7 @@ pub fn responses(mut sent: &[u8], mut read: &[u8]) -> Vec<Option<Frame>> {
 
 /// Returns the status of a connection's first response, even if the rest of that is missing.
 pub fn first_status(read: &[u8]) -> Option<u16> {
+    // The minor version and a space come before the three digits.
     let digits = read.strip_prefix(b"HTTP/1.")?.get(2..5)?;
     str::from_utf8(digits).ok()?.parse().ok()
 }

@@ -11,6 +11,7 @@ use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+// The types of frames, from RFC 9113, section 6.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
@@ -18,6 +19,7 @@ const PUSH_PROMISE: u8 = 5;
 const GOAWAY: u8 = 7;
 const CONTINUATION: u8 = 9;
 
+// The flags of frames.
 const END_STREAM: u8 = 0x01;
 const END_HEADERS: u8 = 0x04;
 const PADDED: u8 = 0x08;
@@ -91,6 +93,7 @@ struct Frame<'a> {
 
 impl<'a> Frame<'a> {
     fn read(reader: &mut Reader<'a>) -> Option<Self> {
+        // The header has a length of three bytes, the type, the flags and a stream id of four.
         let len = reader.big_endian(3)? as usize;
         let &[kind, flags] = reader.take(2)? else { return None };
         let stream = reader.big_endian(4)? & STREAM_MASK;
@@ -101,6 +104,7 @@ impl<'a> Frame<'a> {
             payload = &rest[..rest.len().checked_sub(padding.into())?];
         }
 
+        // A priority is a stream id and a weight of one byte. A promise starts with a stream id.
         let skipped = match kind {
             HEADERS if flags & PRIORITY != 0 => 5,
             PUSH_PROMISE => 4,
@@ -158,6 +162,7 @@ impl Side {
         side
     }
 
+    /// Adds the next frame to its stream. Returns `None` if it is incomplete or damaged.
     fn read_frame(
         &mut self,
         reader: &mut Reader<'_>,
@@ -167,6 +172,7 @@ impl Side {
         let frame = Frame::read(reader)?;
         let mut payload = Reader::new(frame.payload);
 
+        // A promise's headers are not shown, but decoding them keeps HPACK's table up to date.
         let mut headers = BTreeMap::new();
         if matches!(frame.kind, HEADERS | PUSH_PROMISE) {
             headers = read_headers(&frame.header_block(reader)?, hpack)?;
@@ -197,6 +203,7 @@ impl Side {
     }
 }
 
+/// Decodes a block of headers, and returns those that are needed or shown.
 fn read_headers(
     block: &[u8],
     hpack: &mut loona_hpack::Decoder<'_>,
@@ -233,6 +240,7 @@ impl Half {
         let method = path.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         let is_login = LOGIN_METHODS.iter().any(|part| method.contains(part));
 
+        // Each gRPC message follows a compression flag of one byte and a length of four.
         let mut body = Reader::new(&self.body);
         let mut messages = Vec::new();
         while let Some(compression) = body.big_endian(1)

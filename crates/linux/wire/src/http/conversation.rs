@@ -4,9 +4,13 @@
 //! The kernel does this for every connection, because a fault may later hit one that has long been
 //! open. So bodies are only counted, and another protocol is given up at its first bytes.
 //!
-//! A request's *title* is its method and its target, as in `GET /orders`.
+//! A request's *title* is its method and its target, as in `GET /orders`. A send *opens* a message
+//! if it is the first that the receiver could act on, so that a fault can still replace the
+//! message.
 
-use super::{BodyLength, Frame, HEAD_END, MAX_HEAD, SWITCHING_PROTOCOLS, chunk_size, first_status};
+use super::{
+    BodyLength, Frame, HEAD_END, MAX_HEAD, NO_STATUS, SWITCHING_PROTOCOLS, chunk_size, first_status,
+};
 use crate::reader::find;
 use crate::text;
 use std::collections::VecDeque;
@@ -47,10 +51,10 @@ impl Transport {
 enum Place {
     #[default]
     Head,
-    /// So many bytes of a body are left.
+    /// This many bytes of a body are left.
     Body(usize),
     ChunkSize,
-    /// So many bytes of a chunk are left, with the end of its line.
+    /// This many bytes of a chunk are left, with the end of its line.
     Chunk(usize),
     Trailers,
 }
@@ -152,12 +156,13 @@ fn title_of(start: &[u8]) -> Result<Option<&[u8]>, Lost> {
 #[derive(Default)]
 pub struct Conversation {
     transport: Option<Transport>,
+    /// Whether the connection is no longer followed. See [`Lost`].
     is_lost: bool,
     requests: Direction,
     replies: Direction,
     /// The method and the target of each request whose reply has no whole head yet.
     unanswered: VecDeque<String>,
-    /// Whether the unfinished head of a request is among those.
+    /// Whether the request whose head is still arriving is in `unanswered` already.
     has_title: bool,
     /// Whether the last request's client waits for `100 Continue` before it sends its body.
     expects_continue: bool,
@@ -184,15 +189,17 @@ impl Conversation {
         was_idle && !self.is_lost && self.open_oldest()
     }
 
-    /// Makes the oldest unanswered request that of the last opened message, if there is one.
+    /// Sets `title` to that of the oldest unanswered request. Returns `false` if there is none.
     fn open_oldest(&mut self) -> bool {
         let Some(title) = self.unanswered.front() else { return false };
         self.title.clone_from(title);
         true
     }
 
+    /// Advances through bytes of the client, and queues the title of each request.
     fn follow_requests(&mut self, mut bytes: &[u8]) -> Result<(), Lost> {
-        // Spares a binary protocol the search for a head.
+        // A method starts with a capital letter. This rejects a binary protocol without buffering
+        // it.
         let first = self.requests.text.first().or(bytes.first());
         if self.transport != Some(Transport::Http1) && !first.is_some_and(u8::is_ascii_uppercase) {
             return Err(Lost);
@@ -210,7 +217,7 @@ impl Conversation {
             }
 
             if let Some(head) = head {
-                let request = Frame::new(&head, 0);
+                let request = Frame::new(&head, NO_STATUS);
                 self.has_title = false;
                 self.expects_continue = request.header("expect").is_some();
                 self.requests.begin_body(request.body_length(""))?;
@@ -233,9 +240,12 @@ impl Conversation {
         opens
     }
 
+    /// Advances through bytes of the server, and removes each request that they answer.
     fn follow_replies(&mut self, mut bytes: &[u8]) -> Result<(), Lost> {
         // In HTTP, the server never speaks first.
-        self.transport.ok_or(Lost)?;
+        if self.transport.is_none() {
+            return Err(Lost);
+        }
 
         while let Some(head) = self.replies.next_head(&mut bytes)? {
             let response = Frame::new(&head, first_status(&head).ok_or(Lost)?);
@@ -275,7 +285,7 @@ impl Conversation {
         &self.title
     }
 
-    /// Returns that for a trace. It has no query, which may have a signature or a password.
+    /// Returns the title for a trace, without its query, which may have a signature or a password.
     pub fn short_title(&self) -> String {
         let path = self.title.split('?').next().unwrap_or_default();
         text::without_passwords(&text::one_line(path))
