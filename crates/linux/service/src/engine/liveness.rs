@@ -5,8 +5,8 @@
 //! 2. Otherwise the case runs again, with all the time that its servers may take. A suspicion that
 //!    remains and has no excuse is a violation.
 
+use super::controls::case_as_run;
 use super::processes::Processes;
-use super::reruns::case_as_run;
 use crate::evidence::Fact;
 use crate::evidence::liveness::Excuse;
 use crate::protocol::{Attempt, Patience, Ran, Request};

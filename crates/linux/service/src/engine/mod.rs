@@ -4,6 +4,7 @@
 //! This file has the entry points, which start an engine or run one saved case in this process.
 //! `processes` sends runs to the fork servers, and `interface` offers them to `explorer`.
 
+mod controls;
 mod interface;
 mod late_clients;
 mod liveness;

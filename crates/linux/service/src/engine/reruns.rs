@@ -11,29 +11,26 @@
 //! `allow_unchecked` may list *exempt* kinds of faults, from which a system need not recover. A
 //! failure to recover then counts only if it also happens without those faults.
 
-use super::processes::{Processes, hash};
+use super::controls::{case_as_run, idle, request_without};
+use super::processes::Processes;
 use crate::evidence::Fact;
-use crate::evidence::recovery::{Controls, Health, NAME};
-use crate::kinds::ALL_KINDS;
+use crate::evidence::recovery::{self, Controls, Health};
 use crate::options::ClientKind;
-use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
-use crate::scenario::config::{Config, Rule, Settings};
-use crate::scenario::text::parse_case;
-use crate::scenario::timing::FINISH_TIMEOUT;
-use crate::scenario::{ServiceCase, faults, scenes, starts};
+use crate::protocol::{Attempt, Patience, Ran, Request};
+use crate::scenario::ServiceCase;
+use crate::scenario::config::{Rule, Settings};
 use checkers::Verdict;
 use explorer::campaign::Rank;
-use history::requests::Serial;
+use world::Faults;
 use world::parts::AnyKind;
-use world::{Call, FaultKind, Faults};
-
-/// The most controls to remember.
-const MAX_CONTROLS: usize = 1000;
 
 impl Processes {
-    /// Like [`Self::check_recovery`], but also checks a case in which only replies differ. A user
-    /// may accept those, and a service that then stays down must still fail.
-    pub(super) fn check_recovery_past_replies(
+    /// Checks the recovery of a case of `[requests]`, even if its replies differ from those of
+    /// every serial run while its state does not.
+    ///
+    /// For example, a repeated request gets 409 instead of 200. A user may accept that with
+    /// `ignore`, and a service that then stays down must still fail.
+    pub(super) fn check_recovery_despite_replies(
         &self,
         request: &Request,
         case: &ServiceCase,
@@ -68,12 +65,15 @@ impl Processes {
         if !first.outcome.verdict.holds() || first.observed.is_settled(&Controls::default()) {
             return first;
         }
-        let Some(case) = case_as_run(request, &first) else { return first };
+        let Some(case) = case_as_run(request, &first) else {
+            first.outcome.verdict = undecided("without faults", "its case could not be rebuilt");
+            return first;
+        };
 
         let effective = effective_faults(&first);
         let exempt = self.exempt_faults().only(effective).without(request.attempt.omitted);
         let has_only_exempt_faults = !effective.is_empty() && exempt == effective;
-        let is_check_off = self.options.allow_unchecked.contains(&NAME);
+        let is_check_off = self.options.allow_unchecked.contains(&recovery::NAME);
         let predates_check = Settings::of(&case.nodes).extra_wait_s.is_none();
         if is_check_off || has_only_exempt_faults || predates_check {
             // The system need not recover. Final exits and `available_during` are still judged.
@@ -89,12 +89,7 @@ impl Processes {
         // Example: partitions are exempt, and the case has a partition and a crash. The violation
         // stands only if the crash alone also prevents recovery.
         let rerun = self.run(request_without(request, case, exempt.and(request.attempt.omitted)));
-        if let Verdict::Unknown(why) = &rerun.outcome.verdict {
-            return mark_unknown(ran, "without the exempt faults", why);
-        }
-        if !violates_progress(&rerun.outcome.verdict) {
-            ran.outcome.verdict = Verdict::Holds;
-        }
+        ran.outcome.verdict = judge_by_rerun(ran.outcome.verdict, &rerun.outcome.verdict);
         ran
     }
 
@@ -106,7 +101,8 @@ impl Processes {
 
     /// Runs as many controls as `first` needs, and then a longer run if they do not explain it.
     fn compare_with_controls(&self, request: &Request, case: &ServiceCase, mut first: Ran) -> Ran {
-        // The cases of a batch share the control without calls, so it is cheap and comes first.
+        // The cases of a batch share the control without calls, so it is cheap and comes first. If
+        // it has no verdict, the control with calls still decides, unless it has none either.
         let mut controls = Controls::default();
         if !first.observed.is_settled(&controls) {
             controls.without_calls = self.control(request, idle(case), None).observed;
@@ -189,63 +185,6 @@ impl Processes {
         ran.evidence.facts.insert(Fact::SlowRecovery);
         ran
     }
-
-    /// Returns the run of a case without its faults. Results are cached, because cases that differ
-    /// only in their faults, as many do while shrinking, have the same control.
-    pub(super) fn control(
-        &self,
-        request: &Request,
-        case: ServiceCase,
-        serial: Option<Serial>,
-    ) -> Ran {
-        let mut request = control_request(request, case);
-        let key = (hash(&request.case), serial.clone());
-        request.attempt.serial = serial;
-
-        if let Some(known) = self.memory().controls.get(&key) {
-            return known.clone();
-        }
-
-        let ran = self.run_once(request);
-        let controls = &mut self.memory().controls;
-        if controls.len() >= MAX_CONTROLS {
-            controls.clear();
-        }
-        controls.entry(key).or_insert(ran).clone()
-    }
-
-    /// Returns why a run that holds has checked nothing, if so. Implements `Traced::unchecked`.
-    pub(super) fn why_vacuous(&self, text: &str, ran: &Ran) -> Option<String> {
-        let case = parse_case(text).ok()?;
-        let request = self.request(text, Course::Planned, Detail::Outcome);
-        let (operations, _) = ran.outcome.operations;
-        if !ran.outcome.verdict.holds() || operations == 0 {
-            return None;
-        }
-
-        // A function that never works, say because its URL is wrong, cannot reveal a bug.
-        let control = || self.control(&request, case.clone(), None);
-        for function in ran.observed.broken() {
-            let is_exempt = self.options.allow_unchecked.contains(&function);
-            if !is_exempt && control().observed.broken().contains(function) {
-                return Some(format!(
-                    "the case checked nothing: {function} fails even without faults"
-                ));
-            }
-        }
-
-        ran.evidence.why_vacuous(|| control().evidence)
-    }
-}
-
-/// Returns a case without calls. It is the same for all cases with one shared start.
-pub(super) fn idle(case: &ServiceCase) -> ServiceCase {
-    let mut idle = match starts::prefix(case) {
-        Some(shared_start) => ServiceCase { end_at: FINISH_TIMEOUT, ..shared_start },
-        None => ServiceCase { calls: Vec::new(), ..case.clone() },
-    };
-    scenes::set_scene(&mut idle, scenes::scene_of(case));
-    idle
 }
 
 /// Returns the kinds of the faults in a run's evidence.
@@ -257,63 +196,43 @@ fn violates_progress(verdict: &Verdict) -> bool {
     verdict.anomaly().is_some_and(|anomaly| anomaly.checker == "progress")
 }
 
+/// Judges a failure to recover by the verdict of the case's rerun without its exempt faults.
+fn judge_by_rerun(failure: Verdict, rerun: &Verdict) -> Verdict {
+    const WHICH: &str = "without the exempt faults";
+    match rerun {
+        Verdict::Holds => Verdict::Holds,
+        Verdict::Violated(_) if violates_progress(rerun) => failure,
+        // A run that violates another check ends before its recovery is judged.
+        Verdict::Violated(anomaly) => undecided(WHICH, &anomaly.message),
+        Verdict::Unknown(why) => undecided(WHICH, why),
+    }
+}
+
+/// Returns the verdict of a case whose recovery depends on a run that has failed.
+fn undecided(which: &str, why: &str) -> Verdict {
+    Verdict::Unknown(format!("recovery is undecided, because the run {which} failed: {why}"))
+}
+
 /// Withdraws the verdict of `ran`, because a run that it depends on has none.
 fn mark_unknown(mut ran: Ran, which: &str, why: &str) -> Ran {
-    let why = format!("recovery is undecided, because the run {which} failed: {why}");
-    ran.outcome.verdict = Verdict::Unknown(why);
+    ran.outcome.verdict = undecided(which, why);
     ran
 }
 
-/// Returns the request for a case without any faults.
-pub(super) fn control_request(request: &Request, mut case: ServiceCase) -> Request {
-    case.nodes.iter_mut().for_each(Config::remove_faults);
-    Settings::update(&mut case.nodes, |settings| {
-        settings.eager = false;
-        settings.hangs_up_early = false;
-    });
-    request_without(request, case, ALL_KINDS)
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Returns the request for a case without some kinds of faults.
-fn request_without(request: &Request, mut case: ServiceCase, omitted: Faults) -> Request {
-    case.faults.retain(|fault| !omitted.has(fault.kind.kind()));
-    for node in &mut case.nodes {
-        node.faults.retain(|fault| !omitted.includes(fault.effect.kind()));
-    }
-    if omitted.has(FaultKind::Loss) {
-        case.network.loss = 0;
-    }
-    if omitted.has(FaultKind::Delay) {
-        case.network.delay = 0;
-    }
+    #[test]
+    fn only_a_rerun_that_holds_excuses_a_failure_to_recover() {
+        let stuck = || Verdict::violated("progress", "no recovery", "no answer");
+        assert_eq!(judge_by_rerun(stuck(), &Verdict::Holds), Verdict::Holds);
+        assert_eq!(judge_by_rerun(stuck(), &stuck()), stuck());
 
-    Request {
-        case: toml::to_string(&case).unwrap_or_default(),
-        course: Course::Planned,
-        attempt: Attempt { omitted, ..Attempt::default() },
-        detail: Detail::Outcome,
-        shown: Shown::default(),
-        logs: false,
-        ..request.clone()
-    }
-}
-
-/// Returns a request's case, with the calls and faults that the scheduler has chosen.
-pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
-    let mut case = parse_case(&request.case).ok()?;
-    if let Some(scheduled) = ran.scheduled.clone() {
-        // A scheduled call names its operation by an index into the planned calls.
-        let call = |Call { id, at, client, to, op }: Call<usize>| {
-            Some(Call { id, at, client, to, op: case.calls.get(op)?.op.clone() })
-        };
-        case.calls = scheduled.calls.into_iter().map(call).collect::<Option<_>>()?;
-        case.heal_at = scheduled.heal_at;
-        case.end_at = scheduled.end_at;
-        case.network = scheduled.network;
-        case.faults = scheduled.faults;
-        if let Some(text) = &scheduled.own_faults {
-            faults::set_from_text(&mut case.nodes, text);
+        let stale = Verdict::violated("linearizable", "not linearizable", "a stale read");
+        for rerun in [stale, Verdict::Unknown("a stale read".into())] {
+            let verdict = judge_by_rerun(stuck(), &rerun);
+            assert!(matches!(&verdict, Verdict::Unknown(why) if why.ends_with("a stale read")));
         }
     }
-    Some(case)
 }

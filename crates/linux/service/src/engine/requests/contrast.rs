@@ -4,8 +4,8 @@
 //! `1 row`, that statement explains the race, and the story must show it. Finding it takes one more
 //! run, so this happens only when a story is told. No verdict depends on it.
 
+use crate::engine::controls::control_request;
 use crate::engine::processes::{Processes, ask};
-use crate::engine::reruns::control_request;
 use crate::protocol::{Detail, Ran};
 use crate::scenario::text::parse_case;
 use explorer::engine::Exchange;

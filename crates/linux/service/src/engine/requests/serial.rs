@@ -4,8 +4,8 @@
 //! they continue from the snapshot of a *start*: the time in which the machines get ready.
 
 use super::judging::{Judge, Rehearsals, Ruling, Run, Runs};
+use crate::engine::controls::{case_as_run, idle};
 use crate::engine::processes::{Processes, hash};
-use crate::engine::reruns::{case_as_run, idle};
 use crate::evidence::Fact;
 use crate::execution::mask_credentials;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
@@ -312,7 +312,8 @@ impl Processes {
         if !Settings::of(&case.nodes).follows(Rule::PatientReports) {
             ruling.later = None;
         }
-        let mut ran = self.check_recovery_past_replies(request, case, runs.into_reported(&ruling));
+        let mut ran =
+            self.check_recovery_despite_replies(request, case, runs.into_reported(&ruling));
 
         // Results that the judge could not compare are no evidence that a fault was survived.
         if ruling.facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {

@@ -1,0 +1,135 @@
+//! Runs a case again without its faults. Such a run is the case's *control*.
+//!
+//! A control shows what is normal for the system. For example, an operation that fails there too
+//! says nothing about a fault. Verdicts on recovery and on serial runs compare with controls, and
+//! so does the decision whether a case has checked anything.
+
+use super::processes::{Processes, hash};
+use crate::kinds::ALL_KINDS;
+use crate::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
+use crate::scenario::config::{Config, Settings};
+use crate::scenario::text::parse_case;
+use crate::scenario::timing::FINISH_TIMEOUT;
+use crate::scenario::{ServiceCase, faults, scenes, starts};
+use history::requests::Serial;
+use world::{Call, FaultKind, Faults};
+
+/// The most controls to remember.
+const MAX_CONTROLS: usize = 1000;
+
+impl Processes {
+    /// Returns the run of a case without its faults. Results are cached, because cases that differ
+    /// only in their faults, as many do while shrinking, have the same control.
+    pub(super) fn control(
+        &self,
+        request: &Request,
+        case: ServiceCase,
+        serial: Option<Serial>,
+    ) -> Ran {
+        let mut request = control_request(request, case);
+        let key = (hash(&request.case), serial.clone());
+        request.attempt.serial = serial;
+
+        if let Some(known) = self.memory().controls.get(&key) {
+            return known.clone();
+        }
+
+        let ran = self.run_once(request);
+        let controls = &mut self.memory().controls;
+        if controls.len() >= MAX_CONTROLS {
+            controls.clear();
+        }
+        controls.entry(key).or_insert(ran).clone()
+    }
+
+    /// Returns why a run that holds has checked nothing, if so. Implements `Traced::unchecked`.
+    pub(super) fn why_vacuous(&self, text: &str, ran: &Ran) -> Option<String> {
+        let case = parse_case(text).ok()?;
+        let request = self.request(text, Course::Planned, Detail::Outcome);
+        let (operations, _) = ran.outcome.operations;
+        if !ran.outcome.verdict.holds() || operations == 0 {
+            return None;
+        }
+
+        // A function that never works, say because its URL is wrong, cannot reveal a bug.
+        let control = || self.control(&request, case.clone(), None);
+        for function in ran.observed.broken() {
+            let is_exempt = self.options.allow_unchecked.contains(&function);
+            if !is_exempt && control().observed.broken().contains(function) {
+                return Some(format!(
+                    "the case checked nothing: {function} fails even without faults"
+                ));
+            }
+        }
+
+        ran.evidence.why_vacuous(|| control().evidence)
+    }
+}
+
+/// Returns a case without calls. It is the same for all cases with one shared start.
+pub(super) fn idle(case: &ServiceCase) -> ServiceCase {
+    let mut idle = match starts::prefix(case) {
+        Some(shared_start) => ServiceCase { end_at: FINISH_TIMEOUT, ..shared_start },
+        None => ServiceCase { calls: Vec::new(), ..case.clone() },
+    };
+    scenes::set_scene(&mut idle, scenes::scene_of(case));
+    idle
+}
+
+/// Returns the request for a case without any faults.
+pub(super) fn control_request(request: &Request, mut case: ServiceCase) -> Request {
+    case.nodes.iter_mut().for_each(Config::remove_faults);
+    Settings::update(&mut case.nodes, |settings| {
+        settings.eager = false;
+        settings.hangs_up_early = false;
+    });
+    request_without(request, case, ALL_KINDS)
+}
+
+/// Returns the request for a case without some kinds of faults.
+pub(super) fn request_without(
+    request: &Request,
+    mut case: ServiceCase,
+    omitted: Faults,
+) -> Request {
+    case.faults.retain(|fault| !omitted.has(fault.kind.kind()));
+    for node in &mut case.nodes {
+        node.faults.retain(|fault| !omitted.includes(fault.effect.kind()));
+    }
+    if omitted.has(FaultKind::Loss) {
+        case.network.loss = 0;
+    }
+    if omitted.has(FaultKind::Delay) {
+        case.network.delay = 0;
+    }
+
+    Request {
+        case: toml::to_string(&case).expect("a case that was read from TOML"),
+        course: Course::Planned,
+        attempt: Attempt { omitted, ..Attempt::default() },
+        detail: Detail::Outcome,
+        shown: Shown::default(),
+        logs: false,
+        ..request.clone()
+    }
+}
+
+/// Returns a request's case, with the calls and faults that the scheduler has chosen.
+pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
+    let mut case = parse_case(&request.case).ok()?;
+    if let Some(scheduled) = ran.scheduled.clone() {
+        // A scheduled call names its operation by an index into the planned calls.
+        let call = |Call { id, at, client, to, op }: Call<usize>| {
+            Some(Call { id, at, client, to, op: case.calls.get(op)?.op.clone() })
+        };
+        case.calls = scheduled.calls.into_iter().map(call).collect::<Option<_>>()?;
+        case.heal_at = scheduled.heal_at;
+        case.end_at = scheduled.end_at;
+        case.network = scheduled.network;
+        case.faults = scheduled.faults;
+        if let Some(text) = &scheduled.own_faults {
+            faults::set_from_text(&mut case.nodes, text);
+        }
+    }
+    Some(case)
+}
