@@ -9,7 +9,7 @@
 // Source layout. Each layer imports only those listed before it. The public API forces exceptions
 // in `run/engine.rs`, `case/erased.rs`, `generate/mod.rs` and `campaign/shard.rs`.
 //
-// - `run`: the terms of one run, such as its scenario and the interface to its engine
+// - `run`: the types that describe one run, such as its scenario and the interface to its engine
 // - `case`: cases with their types erased, their runner, their TOML text, and their files
 // - `generate`: cases from a seed or from a fuzzer's bytes
 // - `search`: strategies that propose the next case

@@ -86,12 +86,12 @@ impl From<ReproError> for Error {
 /// Which files [`Cases::export`] writes, and where.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Export {
-    /// The machine, if the case has several.
+    /// The name of the machine. It may be `None` only if the case has a single machine.
     pub machine: Option<String>,
-    /// The crash that has left the files, counted from 1. The default is a store's last crash, and
-    /// the end of any other run.
+    /// The crash after which the files are exported, counted from 1. `None` means the last crash
+    /// for a store, and the end of the run for any other subject.
     pub crash: Option<usize>,
-    /// The directory.
+    /// The destination directory.
     pub to: PathBuf,
 }
 
@@ -137,7 +137,7 @@ pub trait Cases: Sync {
 
     /// Returns what a case's page shows besides its trace.
     fn inside(&self, case: &SavedCase) -> Inside {
-        // The page is useful without an explanation, so an error only leaves that out.
+        // The page is useful without an explanation, so ignore an error from `why`.
         Inside::explained(self.why(case).ok().flatten())
     }
 }
@@ -170,7 +170,7 @@ pub trait Subject: Sync {
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String>;
 
     /// Describes a finding of `report`, after shrinking it if there is an `effort`. Returns `None`
-    /// if it does not repeat, on an engine that makes no such promise.
+    /// if the engine is not deterministic and the failure does not repeat.
     fn explain(
         &self,
         report: &Report,
@@ -178,7 +178,7 @@ pub trait Subject: Sync {
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken>;
 
-    /// Returns how long a test shrinks a failure. One that is expected gets less time.
+    /// Returns the time limit for shrinking in a test. An expected failure gets less time.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
         if is_unexpected { Effort::default().time } else { Duration::from_secs(10) }
     }
@@ -201,7 +201,7 @@ pub struct Summary {
     pub gaps: Vec<String>,
     /// What the search covered, and what it did not.
     pub lines: Vec<String>,
-    /// What no search of this subject covers. Only a verdict that holds needs these lines.
+    /// The limits of every search of this subject. They are shown only if the verdict holds.
     pub limits: Vec<String>,
     /// The warnings that the user must see even if the test passes.
     pub warnings: Vec<String>,
@@ -217,7 +217,7 @@ pub struct Summary {
     pub evidence: Option<serde_json::Value>,
 }
 
-/// Runs `work`, while another thread calls `on_tick` every `tick`, with the count so far.
+/// Runs `work`, while another thread calls `on_tick` every `tick` with the number of ticks so far.
 pub fn ticking<T>(
     tick: Duration,
     mut on_tick: impl FnMut(u64) + Send,
@@ -237,8 +237,8 @@ pub fn ticking<T>(
     })
 }
 
-/// Saves the findings of a running search after the first `saved`, and updates that count. Returns
-/// a message about each.
+/// Saves a running search's new findings as drafts, and returns a message about each. `saved` is
+/// the number of findings that are already saved, and is updated.
 pub fn save_findings(progress: &Progress, drafts: &Drafts, saved: &mut usize) -> Vec<String> {
     let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let save = |finding: &Finding| {

@@ -1,4 +1,4 @@
-//! Formats the hints that the command lines share: words to paste, and the name that was meant.
+//! Formats hints for command-line messages: shell-quoted words, and suggestions for mistyped names.
 
 use std::borrow::Cow;
 

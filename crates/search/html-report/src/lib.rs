@@ -1,8 +1,8 @@
 //! The HTML page of a run, a history or a search: one file that loads nothing else.
 //!
 //! The page's source is the TypeScript in `web/`, and its bundle `page.js` is committed. The page's
-//! input is JSON in the format of `web/data.ts`. [`printable`] does for terminals what the page
-//! does for browsers: users' text stays text.
+//! input is JSON in the format of `web/data.ts`. The page never interprets users' text as markup.
+//! Likewise, [`printable`] keeps a terminal from interpreting control characters in such text.
 
 #[doc(hidden)]
 pub mod hints;

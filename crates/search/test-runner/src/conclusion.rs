@@ -65,7 +65,8 @@ impl Conclusion<'_> {
         }
 
         let is_unexpected = exhibit.iter().any(|exhibit| !self.is_expected(&exhibit.anomaly));
-        // The failure's report tries to save it again, and shows any error.
+        // Ignore an error here: formatting the failure's report saves it again, and shows the
+        // error.
         let saved = if is_unexpected { self.explored.save().and_then(Result::ok) } else { None };
         let failures = self.failures(saved.as_ref().map(|path| caller.shown(path)));
         Ok(Searched {
@@ -166,8 +167,9 @@ impl Conclusion<'_> {
         failures
     }
 
-    /// Returns the saved cases whose failure fails the test. Under `cargo test`, an open case is
-    /// meant to fail.
+    /// Returns the saved cases whose failure fails the test. Under `cargo test`, an open case that
+    /// fails as saved is expected to, so it does not count. Under `tribunal test` it does count, if
+    /// the test is expected to pass.
     fn failing_cases(&self) -> impl Iterator<Item = &Replayed> {
         let is_strict = self.settings.expects_pass && self.is_command();
         self.unignored_cases()
@@ -280,8 +282,8 @@ impl Conclusion<'_> {
         lines
     }
 
-    /// Iterates over the entries of `ignore` that neither a whole sweep nor any other run has
-    /// needed. Such an entry is mistyped, or would hide the return of a bug that is fixed.
+    /// Iterates over the entries of `ignore` that matched no failure, in a complete sweep or in any
+    /// other run. Such an entry is mistyped, or its bug is fixed and it would hide a regression.
     fn unmatched_entries(&self) -> impl Iterator<Item = &String> {
         let Explored { report, replayed, .. } = self.explored;
         self.summary.unmatched.iter().filter(move |entry| {
@@ -301,7 +303,7 @@ impl Conclusion<'_> {
         match (self.nondeterminism(), &report.broken) {
             (Some(how), _) => {
                 let help = match caller {
-                    // `doctor` reads Rust packages.
+                    // `tribunal doctor` inspects only Rust packages, so it cannot help a system.
                     Caller::Command { .. } => {
                         "look for a host file or a variable that changes, \
                          or for RDRAND"
@@ -424,7 +426,8 @@ impl Conclusion<'_> {
     /// Returns the report in JSON: that of the search, with the verdict of the whole test.
     fn json(&self, verdict: &Verdict, passes: bool, failures: &[Reported]) -> Value {
         let mut json = explorer::json::report(&self.explored.report, passes);
-        // The bound on the failure rate assumes the share of random cases in a scenario's search.
+        // Clear the bound on the failure rate. It assumes the share of random cases that a
+        // scenario's search has, which need not apply here.
         json["bound"].take();
         json["verdict"] = explorer::json::verdict(verdict).into();
         match verdict {

@@ -43,15 +43,15 @@ pub(crate) struct Replayed {
     pub(crate) path: PathBuf,
     /// The path as the user should see it.
     pub(crate) shown: String,
-    /// The words with which the user starts the command line.
+    /// The command that starts Tribunal's CLI, such as `tribunal`, for hints in messages.
     program: String,
     /// The replay, or why the file cannot be read.
     pub(crate) replay: Result<Replay, Error>,
-    /// The number of its neighbors that were tried.
+    /// The number of neighbors that were tried.
     pub(crate) tried: usize,
-    /// The neighbor that fails in its place, as an open saved case.
+    /// The neighbor that fails although the case passes, as the text of an open saved case.
     pub(crate) neighbor: Option<String>,
-    /// How it has drifted, if it is fixed and passes.
+    /// The reason why a fixed case no longer tests what it did, if it has drifted but passes.
     #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "no protocol has anchors"))]
     pub(crate) drift: Option<String>,
 }
@@ -67,7 +67,8 @@ impl Replayed {
 
         match checked {
             Ok(Checked { mut replay, tried, neighbor, drift, .. }) => {
-                // Only a failure's folder needs the events.
+                // The events are needed only to write a failure's report files, so free them
+                // otherwise.
                 if !replay.outcome.verdict.is_violated() {
                     replay.events = Vec::new();
                 }
@@ -183,7 +184,7 @@ impl<'a> Owner<'a> {
 /// The source files of the package, in which the names of tests and scenarios are looked up.
 static SOURCES: LazyLock<Sources> = LazyLock::new(|| Sources::of(&package()));
 
-/// The tests of this program, as libtest lists them. `None` if it cannot.
+/// The tests of this program, as libtest lists them. `None` if listing them fails.
 static TESTS: LazyLock<Option<BTreeSet<String>>> = LazyLock::new(|| {
     let mut list = Command::new(std::env::current_exe().ok()?);
     let output = list.args(["--list", "--format", "terse"]).output().ok()?;
@@ -208,14 +209,15 @@ pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) 
         if is_of_system && !package().join(name).is_file() {
             warn(&format!("{}: no test runs this saved case: {name} is missing", shown(&path)));
         }
-        // The command line runs these cases, so the package's tests cannot claim them. Nor does a
-        // system know those tests.
+        // Skip cases that the command line runs, since no test of the package claims them. A system
+        // skips all cases, because it does not know the package's tests.
         if is_of_system || unclaimed::is_of_command(name) || matches!(owner, Owner::System(_)) {
             continue;
         }
         let Some(warning) = unclaimed_warning(owner, root, &path, &header) else { continue };
 
-        // A test that is still in the source may only be left out of this build, by a feature.
+        // The case may be the owner's if its test is gone from the source, or has the owner's name
+        // in another module. Any other test may just be disabled by a feature in this build.
         let was_own = !SOURCES.name(name) || name.rsplit("::").next() == own.rsplit("::").next();
         if was_own && let Some(anomaly) = regression(cases, &path) {
             regressions.push(format!("{warning}\nas {own:?}, it fails again: {anomaly}"));

@@ -60,7 +60,7 @@ impl Sides {
         sides
     }
 
-    /// Returns the list of a partition with these sides.
+    /// Encodes these sides as the `nodes` of a [`Kind::Cut`], in which each bridge appears twice.
     pub fn list(&self) -> Vec<NodeId> {
         let bridges = self.bridges.iter().flat_map(|bridge| [*bridge; 2]);
         self.cut_off.iter().copied().chain(bridges).collect()

@@ -17,13 +17,13 @@ impl fmt::Display for ServiceKind {
     }
 }
 
-/// A kind of fault of either type.
+/// Either a [`FaultKind`] or a [`ServiceKind`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum AnyKind {
-    /// One that protocols can have too.
+    /// A kind that protocols can have too.
     Common(FaultKind),
-    /// One that only services and programs have.
+    /// A kind that only services and programs have.
     Service(ServiceKind),
 }
 
@@ -87,13 +87,13 @@ pub fn parse_kinds(list: &str, default: Faults) -> Result<Faults, &str> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Phase {
-    /// Its handshake has just ended.
+    /// Right after the handshake.
     Accepted,
-    /// It is open now. If none is, the next one breaks when it is accepted.
+    /// At once, if a connection is open. Otherwise the next connection breaks when it is accepted.
     Open,
-    /// The end that has connected sends something, which is lost.
+    /// When the client sends data. That data is lost.
     Request,
-    /// The other end sends something, of which only the start arrives.
+    /// When the server sends data. Only the first bytes arrive.
     Reply {
         /// The number of bytes that arrive, modulo the reply's length.
         bytes: u32,
@@ -110,17 +110,17 @@ pub enum Breakage {
     Close,
     /// Every later packet is dropped.
     Silence,
-    /// The caller gets an HTTP error and the end of the stream, and the server only the latter.
+    /// The client gets an HTTP error, and then both ends read the end of the stream.
     Answer {
-        /// The error.
+        /// The status of the error response.
         status: ErrorStatus,
-        /// How many of the caller's next attempts at that request get 503, and have no effect.
+        /// How many of the client's retries of that request get 503 without taking effect.
         repeats: u8,
     },
 }
 
 impl Breakage {
-    /// Returns the kind of fault that does this.
+    /// Returns the kind of fault that causes this breakage.
     pub fn kind(self) -> ServiceKind {
         match self {
             Self::Reset | Self::Close => ServiceKind::Reset,
@@ -129,7 +129,9 @@ impl Breakage {
         }
     }
 
-    /// Returns whether it can happen in a phase. An error replaces a whole request or reply.
+    /// Returns whether this breakage can happen in `phase`. An HTTP error needs a request or a
+    /// reply to replace. It may replace a reply only if its status allows that the request has
+    /// taken effect: 502 may, and 429 may not.
     pub fn suits(self, phase: Phase) -> bool {
         match (self, phase) {
             (Self::Answer { status, .. }, Phase::Reply { .. }) => status.may_follow_effect(),
@@ -147,7 +149,7 @@ pub struct ErrorStatus(u16);
 impl ErrorStatus {
     /// 429 Too Many Requests.
     pub const THROTTLED: Self = Self(429);
-    /// 503, which is the one that every client library retries.
+    /// 503 Service Unavailable, the status that clients most commonly retry.
     pub const UNAVAILABLE: Self = Self(503);
     /// Every status that a fault can give.
     pub const ALL: [Self; 5] =
@@ -160,7 +162,7 @@ impl ErrorStatus {
         matches!(self.0, 502..=504)
     }
 
-    /// Returns the words after its number in a status line.
+    /// Returns the reason phrase of the HTTP status line.
     pub fn reason(self) -> &'static str {
         match self.0 {
             429 => "Too Many Requests",
@@ -198,9 +200,9 @@ impl fmt::Display for ErrorStatus {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LookupFault {
-    /// They take this long.
+    /// Each lookup takes this long.
     Slow(#[serde(with = "humantime_serde")] Duration),
-    /// They fail with a temporary error.
+    /// Each lookup fails with a temporary error.
     Fail,
     /// The name does not exist while its machine is down.
     Vanish,

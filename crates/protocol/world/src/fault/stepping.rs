@@ -12,13 +12,14 @@ use std::time::Duration;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Instruction {
-    /// The number of instructions before it.
+    /// The number of instructions that the thread runs before this place.
     pub steps: u32,
-    /// If set, it is instead the place before the atomic instruction with this number, from 1.
-    /// That number survives most changes to the code.
+    /// If set, overrides `steps`: the place is just before the nth atomic instruction (1-based).
+    /// Unlike `steps`, this count survives most changes to the code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub atomic: Option<u32>,
-    /// The address of the next instruction when it was last reached. It does not choose the place.
+    /// The address of the next instruction when a run last reached this place. It is not used to
+    /// find the place.
     pub address: u64,
 }
 
@@ -30,13 +31,14 @@ pub struct Stepping {
     pub seed: u32,
     /// The most instructions that the machine single-steps in a run.
     pub budget: u32,
-    /// Whether threads that have started another are left alone. They often only wait for those.
+    /// Whether to skip threads that have spawned another thread, since they often only wait for it.
     pub only_workers: bool,
-    /// Whether the first thread belongs to a test's harness. It is then no rival, and never stops.
+    /// Whether the first thread belongs to a test's harness. If so, it is never stopped, and does
+    /// not count as a rival.
     #[serde(default)]
     pub spares_first: bool,
-    /// One in this many stretches is stepped, of those in which another thread could run. The
-    /// larger this is, the longer the budget lasts.
+    /// Of the stretches that have a rival, one in this many is single-stepped. The larger this is,
+    /// the longer the budget lasts.
     pub stretch_one_in: u32,
     /// Where a stepped thread stops.
     pub stops: Stops,
@@ -55,19 +57,20 @@ impl Stepping {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stops {
-    /// Before each atomic instruction, unless another thread has passed it more often. A thread
-    /// that is behind thus catches up, and two with the same code enter each window together.
-    /// The value is how many other atomic instructions a thread may pass while it catches up, as
-    /// it must after waiting for a lock.
+    /// Stops before each atomic instruction, unless another thread has executed that instruction
+    /// more often. A thread that is behind thus catches up, and two threads with the same code
+    /// enter each window together. The value is how many other atomic instructions a thread may
+    /// pass while it catches up, which it needs to do after waiting for a lock.
     InStep(u32),
-    /// Before one in this many atomic instructions. Threads drift past each other, which also
-    /// aligns the windows of different code.
+    /// Stops before one in this many atomic instructions. Threads then drift past each other, which
+    /// also aligns the windows of different code.
     Atomics(u32),
-    /// Before one of the first so many atomic instructions, and nowhere else. An earlier stop would
-    /// often let the rival finish before the window opens, as when it steals a task.
+    /// Stops only once, before one of the first `n` atomic instructions, where `n` is the value.
+    /// With an additional, earlier stop, the rival would often finish before the window opens, for
+    /// example by stealing a task.
     Once(u32),
-    /// After one in this many instructions of any kind.
+    /// Stops after one in this many instructions of any kind.
     Anywhere(u32),
-    /// Only before the machine's stepped atomic instruction with this number, from 1.
+    /// Stops only before the nth atomic instruction that the machine single-steps, counted from 1.
     Only(u32),
 }

@@ -17,13 +17,13 @@ use serde::{Deserialize, Serialize};
 /// widest, and the default lists depend on that order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Usage {
-    /// Only protocols have it.
+    /// Only protocols have the kind.
     Never,
-    /// The test must list it.
+    /// Services and systems get the kind only if they list it.
     Listed,
-    /// A Rust test has it by default, and a system must list it.
+    /// Services get the kind by default, and systems only if they list it.
     RustDefault,
-    /// Both have it by default.
+    /// Services and systems get the kind by default.
     Default,
 }
 
@@ -42,7 +42,8 @@ pub struct KindRow {
     pub description: &'static str,
 }
 
-/// Expands to a kind's entry in the list of the services' choices. An alias is the manual's word.
+/// Expands to a kind's entry in the list that `NO_SERVICE_KIND` prints. A kind with an alias is
+/// listed by that alias, which is the term that the manual uses.
 macro_rules! choice {
     (Never $($names:literal)+) => {
         ""
@@ -203,7 +204,7 @@ pub const SYSTEM_DEFAULT: Faults = kinds_with_at_least(Usage::Default);
 pub const SERVICE_DEFAULT: Faults = kinds_with_at_least(Usage::RustDefault);
 /// The kinds of faults that services and systems can list.
 pub const SERVICE_KINDS: Faults = kinds_with_at_least(Usage::Listed);
-/// Those of them that end a process.
+/// The kinds in [`SERVICE_KINDS`] that end a process.
 pub const STOPPING: Faults = stopping_service_kinds();
 
 // These functions run at compile time, where iterators and `==` on strings are not available.

@@ -23,7 +23,7 @@ pub struct Header {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// The cause of the message.
+    /// The event that caused the message, such as a client's call.
     pub origin: OriginId,
     /// The message's position among those with the same origin, sender and receiver, counted from
     /// 1.

@@ -1,4 +1,4 @@
-//! Declares [`AnyScenario`].
+//! Declares [`AnyScenario`], the object-safe interface to a scenario.
 //!
 //! [`Engine`] names this trait, and every algorithm uses engines. So the methods have no default
 //! bodies, which would make all layers depend on each other. `methods.rs` implements them.

@@ -4,8 +4,8 @@
 //! These methods are compiled again for each scenario that is used without [`boxed`], so they must
 //! stay short.
 //!
-//! The methods that return only an `Option` have released signatures without an error. They return
-//! `None` for a case that does not repeat, which [`AnyScenario::try_exhibit`] reports as
+//! Some released methods return an `Option`, and so cannot report an error. They return `None` for
+//! a case that runs differently each time, which [`AnyScenario::try_exhibit`] reports as
 //! [`Broken`].
 
 use super::interface::{AnyScenario, On};
@@ -32,7 +32,7 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use world::{Mutant, Seed};
 
-/// A scenario, or something that holds an erased one.
+/// A scenario, or a wrapper around a type-erased scenario.
 #[diagnostic::on_unimplemented(message = "`{Self}` does not implement `Scenario`")]
 pub trait AsErased: Send + Sync {
     /// Returns the scenario without its types.
@@ -220,7 +220,8 @@ pub fn boxed(scenario: impl Scenario) -> Box<dyn AnyScenario> {
     Box::new(Boxed(Box::new(scenario)))
 }
 
-/// Shrinks and describes a failing case. `None` if it does not fail.
+/// Describes a failing case, after shrinking it if `shrinking` is set. Returns `None` if the case
+/// does not fail, or runs differently each time.
 pub fn exhibit<S: Scenario>(
     scenario: &S,
     case: CaseFor<S>,

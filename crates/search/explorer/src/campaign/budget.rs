@@ -19,7 +19,8 @@ use world::{FaultKind, Faults, Seed};
 /// The entry of [`Budget::except`] that stands for all failures outside the scenario's focus.
 /// `Budget` is released and exhaustive, so it cannot have a field for this.
 const OUTSIDE_FOCUS: &str = "(outside the focus)";
-/// The entry that stands for [`Budget::past_replies`], for the same reason. It matches no failure.
+/// The entry of [`Budget::except`] that stands for [`Budget::past_replies`], which cannot have a
+/// field either. It matches no failure.
 const PAST_REPLIES: &str = "(past replies)";
 
 /// The settings of a search: how many cases to run, and which.
@@ -83,7 +84,7 @@ impl Budget {
         }
     }
 
-    /// Draws the cases that suit the scenario's focus, and ignores the failures outside it.
+    /// Restricts the cases to the faults and sizes of `focus`, and ignores failures outside it.
     #[doc(hidden)]
     pub fn focused(mut self, focus: Focus) -> Self {
         self.narrow.faults = focus.faults;
@@ -97,8 +98,9 @@ impl Budget {
         self.except.iter().any(|known| known == OUTSIDE_FOCUS)
     }
 
-    /// Searches on after a difference only in replies, even with `first`. Such a difference is
-    /// common and often harmless, so stopping there would hide a lost update.
+    /// Keeps searching, even with `first`, after a case that differs from a serial run only in its
+    /// replies. Such a difference is common and often harmless, so stopping there could hide a
+    /// later case with a lost update.
     #[doc(hidden)]
     #[must_use]
     pub fn past_replies(mut self) -> Self {
@@ -106,7 +108,8 @@ impl Budget {
         self
     }
 
-    /// Returns whether this failure ends the search, unless it is ignored.
+    /// Returns whether this failure ends the search. The caller must check separately whether the
+    /// failure is ignored.
     #[doc(hidden)]
     pub fn stops_at(&self, anomaly: &Anomaly) -> bool {
         let passes_replies = self.except.iter().any(|entry| entry == PAST_REPLIES);
@@ -182,7 +185,7 @@ impl Progress {
         })
     }
 
-    /// Adds a finding, unless one with its signature or with the line of its panic is listed.
+    /// Adds a finding, unless a listed one has the same signature or panicked at the same line.
     pub(super) fn add_finding(&self, finding: Option<&Finding>) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(finding) = finding else { return };

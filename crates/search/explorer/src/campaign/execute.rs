@@ -2,7 +2,8 @@
 //!
 //! The cases are numbered, and divided into *blocks* of consecutive ones. Each thread takes the
 //! next block, and the results are merged in block order, so a report does not depend on the number
-//! of threads. A *shard* is the share of one machine, and a *sweep* is a systematic search.
+//! of threads. A *shard* is the range of cases that one machine runs, and a *sweep* is a systematic
+//! search.
 
 use super::budget::{Budget, Progress};
 use super::results::{Broken, Report};
@@ -23,7 +24,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The most cases of a campaign that runs on one thread, if its engine has snapshots.
+/// A campaign with at most this many cases is *short*. If its engine has snapshots, a short
+/// campaign runs on one thread.
 const SHORT_CAMPAIGN: u64 = 10;
 
 /// Searches a scenario for failures, without shrinking or saving them. [`Scenario`] has an example
@@ -39,7 +41,8 @@ pub(crate) fn run(scenario: &dyn Erased, budget: &Budget, progress: &Progress) -
     merged.total.report(scenario, budget, elapsed, interrupted)
 }
 
-/// Like [`explore`], but goes on for as long as `next_length` asks for more cases in all.
+/// Like [`explore`], but can extend the search. Whenever the cases run out, `next_length` gets the
+/// report so far, and returns the new total number of cases, or `None` to stop.
 #[doc(hidden)]
 pub fn explore_while<S: Scenario>(
     scenario: &S,
@@ -70,9 +73,10 @@ pub fn explore_while<S: Scenario>(
 /// The cases of a campaign to run.
 #[derive(Clone, Copy)]
 pub(super) enum Part<'a> {
-    /// Those from this index on.
+    /// All cases from this index on.
     From(u64),
-    /// Those of a shard. The function maps the number of all cases to its range of indices.
+    /// The cases of a shard. The function maps the campaign's total number of cases to the shard's
+    /// start index and exclusive end index.
     Shard(&'a dyn Fn(u64) -> (u64, u64)),
 }
 
@@ -171,8 +175,8 @@ impl Blocks {
             return Self { size: BLOCK, large_from: budget.effective_strategy().random_prefix() };
         }
 
-        // A batch is the cases that share a snapshot. Each thread needs its own copy of that, which
-        // a short search does not repay.
+        // A batch is a group of cases that share a snapshot. Splitting it between threads costs a
+        // snapshot for each thread, which is not worth it in a short search.
         let size = match (runner.has_snapshots(), is_short) {
             (true, true) => BATCH_CASES,
             (true, false) => BATCH_CASES / 2,
@@ -224,14 +228,14 @@ struct Workers<'a> {
     end: u64,
     /// The next block that no thread has taken.
     next: AtomicU64,
-    /// The index at which the campaign stopped. Later cases do not count.
+    /// The index at which the campaign stopped, or `u64::MAX` until then. Later cases do not count.
     last: AtomicU64,
     deadline: Option<Instant>,
     merged: Mutex<Merged>,
 }
 
 impl Workers<'_> {
-    /// Runs all blocks, on at most one thread for each.
+    /// Runs all blocks, with no more threads than there are blocks.
     fn work_in_parallel(&self, block_count: u64) {
         let jobs = self.budget.jobs.or_else(|| self.budget.narrow.engine.as_ref()?.jobs());
         let jobs = jobs.or_else(|| std::thread::available_parallelism().ok());
@@ -282,8 +286,9 @@ impl Workers<'_> {
     fn run_case(&self, search: &mut Search<'_>, index: u64) -> Tried {
         let Some(sweep) = &self.sweep else {
             let seed = self.budget.effective_strategy().seed(self.runner, self.campaign, index);
-            // These failures need no run without a snapshot here. One that ends the search gets
-            // it when it is explained. One that is ignored, or repeats a signature, is never shown.
+            // A failure in a run from a snapshot is normally confirmed by a run without one. Skip
+            // that for a failure that ends the search, which is confirmed when it is explained, and
+            // for one that is ignored or repeats a signature, which is never shown.
             let is_trusted = |anomaly: &Anomaly| {
                 self.runner.engine().is_some_and(|engine| engine.trusts_snapshots())
                     && (self.budget.stops_at(anomaly)
@@ -302,7 +307,7 @@ impl Workers<'_> {
     /// Runs the cases from `first` to just before `end`, unless the search ends among them.
     fn run_block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
         let mut stats = Stats::starting_at(first);
-        // Only a block that takes long is given up when another thread has ended the search.
+        // When another thread ends the search at an earlier case, only a slow block stops early.
         let is_slow = first >= self.blocks.large_from || self.runner.has_snapshots();
 
         for index in first..end {
@@ -363,8 +368,8 @@ impl Workers<'_> {
     /// Checks that a case can be saved, and runs the same way again. That is too slow for every
     /// case, so it applies to a sample of them, and to the first with each signature (`is_new`).
     ///
-    /// Returns the case as TOML, or an empty text if that was not checked. The measurements of a
-    /// second run may replace those in `outcome`.
+    /// Returns the case as TOML, or an empty string if its serialization was not checked. The
+    /// measurements of a second run may replace those in `outcome`.
     fn check_replayable(
         &self,
         index: u64,

@@ -121,8 +121,8 @@ pub struct Report {
     pub unknown: u64,
     /// The reason for one of the unknown verdicts.
     pub reason: Option<String>,
-    /// One finding for each signature, in the order of their first cases. Those of a system's
-    /// `[requests]` are ordered by their kind first.
+    /// One finding for each signature, in the order of their first cases. For a system with a
+    /// `[requests]` table, findings are sorted by the kind of failure first.
     pub findings: Vec<Finding>,
     /// The findings that [`Budget::except`](crate::Budget::except) ignored.
     pub known: Vec<Finding>,

@@ -15,7 +15,7 @@ use crate::run::traced::Traced;
 use crate::search::{Search, Strategy, Sweep, case_of};
 use std::time::Duration;
 
-/// A search of one case.
+/// A single case, its recorded run, and the report of a search with only that case.
 pub(crate) struct Single {
     pub(crate) case: AnyCase,
     pub(crate) run: Traced,

@@ -1,8 +1,9 @@
 //! What a saved case records about its run besides the case, so that a replay can tell what has
 //! changed.
 //!
-//! An *input* is a file, an image, a variable or the processor, and only a file's name starts with
-//! `/`. A *witness* is the event that came just before a fault.
+//! An *input* is something outside the case that the run depends on: a file, a container image, an
+//! environment variable or the processor architecture. Inputs are keyed by name, and only a file's
+//! name starts with `/`. A *witness* is the event that came just before a fault.
 
 use super::text;
 use serde::Deserialize;
@@ -10,15 +11,15 @@ use std::collections::BTreeMap;
 
 /// The directory at which programs see cargo's build.
 const BUILD: &str = "/tribunal/.target/";
-/// The directory at which they see their project.
+/// The directory at which programs see their project.
 const PROJECT: &str = "/tribunal/.package/";
 
 /// The start of the name that a container image has among the inputs.
 const IMAGE: &str = "the image ";
 
-/// The start of the name that an environment variable has among them.
+/// The start of the name that an environment variable has among the inputs.
 pub(crate) const VARIABLE: &str = "the variable ";
-/// The input that names the processor of a service's case, as Rust does.
+/// The name of the input that holds a service's processor architecture, such as `x86_64`.
 pub const PROCESSOR: &str = "the processor";
 /// The start of a trace's line about an input that has changed.
 pub(crate) const CHANGED_INPUT: &str = "  input    ";
@@ -39,19 +40,20 @@ pub fn recorded_image(repro: &str, name: &str) -> Option<String> {
 pub(crate) struct Context {
     /// See [`Traced::witnesses`](crate::run::traced::Traced::witnesses).
     pub(crate) witnesses: BTreeMap<String, String>,
-    /// The fingerprint of each file by its path, and of anything else by its description. A note
-    /// on where to get it may follow, after a space.
+    /// The fingerprint of each input, by name. A fingerprint may be followed by a space and a note
+    /// on where to get the input.
     pub(crate) inputs: BTreeMap<String, String>,
 }
 
 /// An input that differs from the saved one.
 struct Change<'a> {
     input: &'a str,
-    /// The rest of a sentence that starts with the input's name.
+    /// How the input has changed, worded to follow its name: "is missing, or no longer read".
     how: &'static str,
 }
 
-/// Returns whether an input belongs to the project, and not to the installation that it runs on.
+/// Returns whether an input belongs to the project, as opposed to installed software such as
+/// `/usr/lib` or the project's `node_modules`. Inputs that are not files count as the project's.
 fn is_own(input: &str) -> bool {
     let is_installed = |path: &str| {
         let mut directories = path.rsplit('/').skip(1);
@@ -89,16 +91,16 @@ impl Context {
         })
     }
 
-    /// Returns the processor of the saved run, if that was another one.
+    /// Returns the processor architecture of the saved run, if it differs from this run's.
     pub(crate) fn other_processor<'a>(&self, saved: &'a Self) -> Option<&'a str> {
-        // Releases that did not record it ran programs only on x86-64.
+        // Releases that did not record the architecture ran programs only on x86-64.
         let is_program = |input: &String| input.starts_with('/') || input.starts_with(IMAGE);
         let implied = saved.inputs.keys().any(is_program).then_some("x86_64");
         let old = saved.inputs.get(PROCESSOR).map(String::as_str).or(implied)?;
         (old != self.inputs.get(PROCESSOR)?).then_some(old)
     }
 
-    /// Returns whether the project differs from the saved one, or may do so.
+    /// Returns whether any of the project's inputs is missing, new or changed since `saved`.
     pub(crate) fn has_own_changes(&self, saved: &Self) -> bool {
         self.changes(saved).iter().any(|change| is_own(change.input))
     }
@@ -131,7 +133,7 @@ impl Context {
             changes.push(Change { input, how });
         }
 
-        // `other_processor` reports this one.
+        // A change of processor is reported by `other_processor` instead.
         changes.retain(|change| change.input != PROCESSOR);
         changes
     }
@@ -223,7 +225,7 @@ mod tests {
         assert!(!now.has_own_changes(&from_x86));
         assert_eq!(now.other_processor(&now), None);
 
-        // Of the cases of earlier releases, only those with programs tell.
+        // A case from an earlier release implies x86-64 only if it ran a program.
         assert_eq!(now.other_processor(&with("/bin/sh", "1")), Some("x86_64"));
         assert_eq!(now.other_processor(&inputs(&[])), None);
     }

@@ -219,8 +219,8 @@ impl<C: Serialize> Repro<C> {
 }
 
 /// Returns the `explore` flags that find a repro's failure again. The list starts with `--seed`,
-/// and is valid at the commit that saved the repro. Returns `None` for some finds of a fuzz target,
-/// and for a repro from an older release.
+/// and is valid at the commit that saved the repro. Returns `None` if a fuzzer found a case that no
+/// seed generates, and for a repro from an older release.
 pub fn origin(text: &str) -> Option<Vec<String>> {
     #[derive(Deserialize)]
     struct Saved {
@@ -295,8 +295,9 @@ pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
 
 /// Writes a repro into a directory, with the repro's id as the file name. Returns the path.
 ///
-/// No repro is overwritten. A file of that name is returned if it has the same case, whatever its
-/// status. If its case has been edited, the new file gets another name.
+/// No repro is overwritten. If a file of that name holds the same case, its path is returned,
+/// whatever its status. If it holds a different case, as after an edit, the new file gets another
+/// name.
 ///
 /// # Errors
 /// If the directory or the file cannot be written.
@@ -354,7 +355,8 @@ pub fn keep(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
     keep_unless(folder, text, &[])
 }
 
-/// Like [`keep`], but the `stale` repros, which no longer fail as saved, are no duplicates.
+/// Like [`keep`], but ignores the `stale` repros when it looks for a duplicate. They no longer fail
+/// as they did when they were saved.
 pub(crate) fn keep_unless(
     folder: &Path,
     text: &str,
@@ -378,7 +380,7 @@ pub(crate) fn keep_unless(
     };
 
     let is_candidate = |path: &PathBuf| path.parent() == Some(folder) && !stale.contains(path);
-    // If several have this signature, prefer the file of this very case.
+    // If several files have this signature, prefer the one that holds this exact case.
     let own = folder.join(format!("{}.toml", id(text)));
     let known = [own]
         .into_iter()

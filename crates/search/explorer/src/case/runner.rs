@@ -24,11 +24,14 @@ pub const RERUN_EVERY: u64 = 20;
 /// If runs are costly, only this many of the first cases run twice.
 const FIRST_COSTLY_RERUNS: u64 = 4;
 
-/// Returns whether a search runs the case with this index twice. A few more than one in
-/// [`RERUN_EVERY`] do, because a short search would otherwise check only one or two.
+/// Returns whether a search runs the case with this index twice, to detect nondeterminism.
 ///
-/// With snapshots, a second run starts all machines again. So only cases 20, 80, 320 and so on do.
-/// Nondeterminism usually affects most cases of a system, and each failure is repeated anyway.
+/// One in [`RERUN_EVERY`] cases runs twice. So do the first few, because a short search would
+/// otherwise check only one or two.
+///
+/// With snapshots, a second run must boot all machines again, so only the 20th, 80th, 320th case
+/// and so on run twice. That is enough because nondeterminism usually affects most cases of a
+/// system, and each failure is repeated anyway.
 pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
     if runner.has_snapshots() {
         let mut numbers = std::iter::successors(Some(RERUN_EVERY), |number| number.checked_mul(4));
@@ -93,7 +96,8 @@ impl<'a> Runner<'a> {
         Self { purpose: Purpose::Comparing, ..self }
     }
 
-    /// Lets the engine start a run that is shown from a snapshot.
+    /// Lets the engine start from a snapshot, for a run that is shown beside a similar case. This
+    /// has no effect if the run includes log lines.
     pub(crate) fn for_contrast(self) -> Self {
         let has_logs = self.purpose == Purpose::StoryWithLogs;
         if has_logs { self } else { Self { purpose: Purpose::Contrast, ..self } }
@@ -143,7 +147,8 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns whether a case with this outcome fails within the scenario's
-    /// [`Focus`](crate::Focus). This may take two more runs, so only the heap engine has a focus.
+    /// [`Focus`](crate::Focus). This may take two more runs. Always returns `false` on engines
+    /// other than the heap engine.
     pub(crate) fn is_in_focus(&self, case: &AnyCase, outcome: &Outcome) -> bool {
         if self.engine.is_some() {
             return false;
@@ -180,7 +185,7 @@ impl<'a> Runner<'a> {
         {
             return engine.judge_for_search(&self.scenario, &text, is_cold);
         }
-        // This also reports a case that the engine cannot take.
+        // If the case could not be converted for the engine, `judge` returns the reason as unknown.
         self.judge(case).into()
     }
 
@@ -190,7 +195,7 @@ impl<'a> Runner<'a> {
         (outcome, record)
     }
 
-    /// Like [`Runner::record`], with all that the engine knows.
+    /// Like [`Runner::record`], but also returns the engine's extra data about the run.
     pub(crate) fn trace(&self, case: &AnyCase) -> Traced {
         let Some(engine) = self.engine else {
             let run = || self.scenario.run(case, Watch { record: true, ..self.watch() });
@@ -309,7 +314,7 @@ impl<'a> Runner<'a> {
         Watch { steps, ignored_checker, turn, look, ..Watch::default() }
     }
 
-    /// Returns a case as an engine takes it, or else why the engine cannot run it.
+    /// Serializes a case for `engine`, or returns the reason why that engine cannot run it.
     fn text_for(&self, engine: &dyn Engine, case: &AnyCase) -> Result<String, String> {
         // Other engines lack the mutants, and would silently run the correct protocol.
         if let Some(Mutant::Own(id)) = &case.mutant {
@@ -318,7 +323,8 @@ impl<'a> Runner<'a> {
         text::for_engine(self.scenario, case).map_err(|error| format!("the case {error}"))
     }
 
-    /// Returns the numbers of a case's calls and of its faults, with the scenario's own.
+    /// Returns the numbers of a case's calls and faults. The latter includes the faults that the
+    /// scenario stores in the nodes' configurations.
     pub(crate) fn size(&self, case: &AnyCase) -> (usize, usize) {
         (case.calls.len(), case.faults.len() + self.scenario.own_faults(&case.nodes).len())
     }

@@ -34,7 +34,7 @@ use world::{Call, Case, Fault, FaultKind, Faults, Network, Seed};
 #[doc(hidden)]
 pub use CaseOptions as Narrow;
 
-/// How often to draw a case's certain fault, if it hits a machine that does not allow it.
+/// The maximum number of attempts to place a case's certain fault on a machine that allows it.
 const RETARGET_TRIES: u32 = 8;
 
 /// The maximum delay that a fault adds to a message. A protocol that expires state must keep that
@@ -130,8 +130,9 @@ fn generate(
     }
     case.faults = std::mem::take(&mut faults.plan);
 
-    // A wrong clock decides whether a case can start from a snapshot, so it is added before the
-    // scenario varies the case. Any other certain fault is needed only if that has added none.
+    // A clock fault decides whether a case can start from a snapshot, so a certain one is added
+    // before `vary_case`. Any other certain fault is added afterwards, and only if `vary_case` has
+    // not added a fault of the scenario's own.
     let certain = if narrow.max_faults.is_none() { certain } else { None };
     let is_early = is_batched && certain.is_some_and(|kind| faults::CLOCKS.has(kind));
     if is_early && let Some(kind) = certain {
@@ -173,8 +174,8 @@ fn add_certain_fault(
 /// Returns whether the case of this seed may have reboots, if its scenario allows them.
 fn may_reboot(shape: &Shape, seed: Seed, narrow: &CaseOptions) -> bool {
     let is_named = narrow.faults.is_some_and(|kinds| kinds.has(FaultKind::Reboot));
-    // The default search gets its reboots from scheduled cases. An engine without a scheduler
-    // generates those here.
+    // The default search gets its reboots from scheduled cases. On an engine without a scheduler,
+    // the seeds of those cases come here instead, so they must allow reboots.
     let is_scheduled = seeds::pool_of(seed).is_some();
 
     shape.reboots || is_named || is_scheduled
@@ -262,8 +263,8 @@ fn swarm(allowed: Faults, c: &mut impl Choices) -> Faults {
     kinds
 }
 
-/// Picks a kind of fault that a case is sure to have. A client's crash does nothing to the system
-/// under test, so it is the last choice.
+/// Picks the kind of a case's certain fault, or `None` if no kind is allowed. A client's crash does
+/// nothing to the system under test, so it is picked only if it is the only kind.
 fn certain_kind(allowed: Faults, c: &mut impl Choices) -> Option<FaultKind> {
     let mut kinds: Vec<_> = allowed.iter().collect();
     if kinds.len() > 1 {

@@ -55,7 +55,8 @@ impl Counterexample {
             || repro::read(path).is_ok_and(|text| text == self.repro)
     }
 
-    /// Records in the text of its file the flags of `tribunal explore` that find it again.
+    /// Adds the `tribunal explore` flags that find this failure again to the text in `repro`,
+    /// unless that text already has such flags.
     #[must_use]
     pub fn with_origin(self, flags: &[String]) -> Self {
         match repro::origin(&self.repro) {
@@ -72,8 +73,8 @@ impl Counterexample {
         Self { repro: self.repro.replacen(&repro::origin_lines(&flags), "", 1), ..self }
     }
 
-    /// Returns the seed that finds this failure again. Returns `None` if no seed generates
-    /// its case, as for some finds of a fuzz target.
+    /// Returns the seed that finds this failure again. Returns `None` if no seed generates its
+    /// case, which can happen if a fuzzer found it.
     pub fn token(&self) -> Option<SeedToken> {
         // The flags start with `--seed TOKEN`.
         repro::origin(&self.repro)?.get(1)?.parse().ok()
@@ -86,7 +87,7 @@ impl Counterexample {
             self.events.iter().filter(|event| event.tag().as_ref() == Some(&tag)).count()
         };
 
-        // A case does not list a stall among its faults, although it amounts to a pause.
+        // A case does not list a stall among its faults. Count it as one, since it acts as a pause.
         let (calls, faults) = self.after;
         let mut parts = vec![words::size((calls, faults + count(Tag::Stall)))];
         for (number, noun) in [(count(Tag::Hold), "hold"), (count(Tag::Preemption), "preemption")] {

@@ -8,7 +8,7 @@ use std::process::Output;
 
 /// The number of lines that a message shows if it finds no error.
 const LAST_LINES: usize = 12;
-/// The number of lines that it shows before and after an error, and at the end.
+/// The number of lines that a message shows before and after an error, and at the output's end.
 const CONTEXT: usize = 3;
 /// The most words in the [`gist`] of an error.
 const GIST_WORDS: usize = 4;
@@ -68,7 +68,7 @@ pub struct PrintedPanic {
 }
 
 impl PrintedPanic {
-    /// Parses all such messages.
+    /// Parses every panic message in `lines`.
     pub fn all_in(lines: &[impl AsRef<str>]) -> Vec<Self> {
         (0..lines.len()).filter_map(|line| Self::at(lines, line)).collect()
     }
@@ -94,7 +94,7 @@ impl PrintedPanic {
         })
     }
 
-    /// Returns the failure that it stands for. `who` may be empty.
+    /// Converts the panic to an anomaly. `who` names what panicked, such as a machine, or is empty.
     pub fn anomaly(&self, who: &str) -> Anomaly {
         panic_anomaly(who, &short_location(&self.path, self.source_line), &self.message)
     }
@@ -112,8 +112,11 @@ pub fn error_line(Output { stdout, stderr, .. }: &Output) -> String {
     panic.or_else(|| lines.find(|line| !is_trailer(line))).unwrap_or_default().to_owned()
 }
 
-/// Returns whether a command's last error says that its program could not be loaded. Bad data can
-/// cause a syntax error too, so that counts only if the command `has_no_data` from a machine.
+/// Returns whether a command's last error says that its program could not be loaded, as in
+/// `No module named x`.
+///
+/// A syntax error may also come from parsing bad data, such as a server's malformed JSON. So it
+/// counts only with `has_no_data`, which means that the command got no data from any machine.
 pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -> bool {
     const MISSING: [&str; 11] = [
         " in @INC",
@@ -150,15 +153,16 @@ pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -
     let is_message = |line: &&str| line.starts_with(|c: char| !c.is_whitespace());
     let lines: Vec<_> = text.lines().filter(is_message).collect();
 
-    // An earlier line may be about an optional import, without which the program has gone on.
+    // Skip earlier lines. They may report a failed optional import, which the program survived.
     let last = lines.len().saturating_sub(2);
     let start = cause(&lines).map_or(last, |(index, _)| index);
     let mut errors = lines[start..].iter().filter(|line| !line.to_lowercase().contains("warn"));
     errors.any(|line| known().any(|error| line.contains(error)))
 }
 
-/// Returns the first words of an error, up to its first value. They can be part of a signature,
-/// because shrinking must not turn "lost job 7" into "no such file".
+/// Returns the first words of an error, up to its first value: "lost job" for "lost job 7". A
+/// signature can include them, so that shrinking may change the number, but cannot turn the failure
+/// into another one, such as "no such file".
 pub fn gist(error: &str) -> String {
     let is_word = |word: &&str| word.chars().all(|c| c.is_alphabetic() || ".:_".contains(c));
     one_line(

@@ -44,17 +44,18 @@ pub struct Replay {
 /// A replay, and the search among the case's neighbors that follows if it passes on changed code.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Checked {
-    /// The replay: of the neighbor that fails with the saved signature, or else of the case.
+    /// The replay of the neighbor that fails with the saved signature, if there is one. Otherwise,
+    /// the replay of the case itself.
     pub replay: Replay,
     /// The number of neighbors that were run.
     pub tried: usize,
-    /// The neighbor that fails, as an open saved case.
+    /// The failing neighbor, if any, as the text of a saved case with the status `open`.
     pub neighbor: Option<String>,
-    /// How a fixed case that passes has drifted.
+    /// The reason why a fixed case no longer tests what it did, if it has drifted but passes.
     pub drift: Option<String>,
-    /// The tables with which the case's file would end, if it were saved now.
+    /// The `witnesses` and `inputs` tables that would follow the case if it were saved now.
     pub tables: String,
-    /// Why the case's pass shows nothing.
+    /// The reason why the case's pass proves nothing, if there is one.
     #[serde(default)]
     pub unchecked: Option<String>,
 }
@@ -89,7 +90,7 @@ impl Replay {
         let shown = path.display();
         let mark = format!("If you have fixed its bug, run `{program} mark-fixed {shown}`");
         match (self.status, &self.replayed) {
-            // Refitting the faults would not help with these two.
+            // Do not suggest `--refit`, which cures neither nondeterminism nor a processor change.
             (_, Replayed::Drifted(why))
                 if self.is_nondeterministic() || why.starts_with(OTHER_PROCESSOR) =>
             {
@@ -144,9 +145,10 @@ impl Replay {
     }
 }
 
-/// The start of the reason for a drift, if an open case passes on another processor than its own.
+/// The prefix of a drift's reason when an open case passes on a processor architecture other than
+/// the one that it was saved on.
 pub(crate) const OTHER_PROCESSOR: &str = "it is from another processor";
-/// The start of the reason for a drift, if two runs of the case differ.
+/// The prefix of a drift's reason when two runs of the case differ.
 pub(crate) const NONDETERMINISM: &str = "nondeterminism";
 
 impl Replayed {

@@ -53,9 +53,9 @@ pub const REAL_KINDS: Faults = Faults::of(&[
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Judged {
-    /// Its outcome.
+    /// The outcome of the run.
     pub outcome: Outcome,
-    /// What else its engine knows about it, for [`Engine::count`].
+    /// Engine-specific data about the run, which the search passes on to [`Engine::count`].
     pub evidence: Option<Box<dyn Any>>,
 }
 
@@ -70,15 +70,15 @@ impl From<Outcome> for Judged {
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Purpose {
-    /// It is shown to people.
+    /// The run is shown to the user as a trace.
     Story,
-    /// The same, with the log lines that `RUST_LOG` selects.
+    /// The run is shown as a trace that includes the log lines that `RUST_LOG` selects.
     StoryWithLogs,
-    /// It guides the shrinker, and is never shown.
+    /// The run guides the shrinker, and is never shown.
     Shrinking,
-    /// It is compared with another run, so it may have more events.
+    /// The run is compared with another run, so the engine may record extra events.
     Comparing,
-    /// It is shown beside the trace of a similar case.
+    /// The run is shown beside the trace of a similar case.
     Contrast,
 }
 
@@ -188,26 +188,27 @@ pub trait Engine: Debug + Send + Sync {
         self.judge_scenario(scenario, case, false).0
     }
 
-    /// Returns how many neighbors of a saved case an earlier command has seen pass. `key` describes
-    /// the case and all its inputs.
+    /// Returns how many neighbors of a saved case passed in an earlier command, or 0 if nothing is
+    /// cached. `key` describes the case and all its inputs.
     #[doc(hidden)]
     fn passed_neighbors(&self, _key: &str) -> usize {
         0
     }
 
-    /// Stores the result of [`Engine::passed_neighbors`] for later commands.
+    /// Caches the count that [`Engine::passed_neighbors`] returns in later commands.
     #[doc(hidden)]
     fn keep_passed_neighbors(&self, _key: &str, _count: usize) {}
 
-    /// Finds out whether snapshots are why a case has had two different outcomes. If so, the engine
-    /// stops using them, and returns `true`.
+    /// Checks whether snapshots caused a case to have two different outcomes. If so, the engine
+    /// stops using snapshots, and returns `true`.
     #[doc(hidden)]
     fn blame_snapshots(&self, _case: &str) -> bool {
         false
     }
 
-    /// Runs a case with times and faults that the engine chooses during the run. The case's calls
-    /// only supply operations. Returns `None` if the engine cannot do that with this `brief`.
+    /// Runs a case with times and faults that the engine chooses during the run, within the limits
+    /// in `brief`. The case's calls only supply operations. Returns `None` if the engine cannot
+    /// schedule the case.
     #[doc(hidden)]
     fn schedule(&self, _case: &str, _brief: Brief) -> Option<(Scheduled, Judged)> {
         None
@@ -277,8 +278,8 @@ pub trait Engine: Debug + Send + Sync {
         BTreeMap::new()
     }
 
-    /// Runs a case, and writes the files on a machine's disk into a directory: those after its nth
-    /// crash, or else those at the end.
+    /// Runs a case, and copies the files on a machine's disk into a directory. [`Disk`] selects the
+    /// machine and the moment.
     #[doc(hidden)]
     fn export(&self, _case: &str, _disk: &Disk) -> Result<(), String> {
         Err("expected the case of a store, a service or a system".to_owned())
@@ -297,8 +298,8 @@ pub trait Engine: Debug + Send + Sync {
 pub struct Disk {
     /// The machine.
     pub node: node::NodeId,
-    /// The crash, counted from 1.
+    /// The crash after which the files are copied, counted from 1. `None` means the end of the run.
     pub crash: Option<usize>,
-    /// The directory.
+    /// The destination directory.
     pub to: std::path::PathBuf,
 }

@@ -1,4 +1,4 @@
-//! The flaw that a broken protocol is meant to show, among the several that it has.
+//! Defines a *focus*: the one flaw, out of several, that a known-bad protocol is meant to show.
 //!
 //! A failure's *signature* names the checker and the broken rule, such as `lock / lost update`.
 //! Different flaws can share one. A lease without fencing is meant to show that a paused holder
@@ -61,8 +61,8 @@ impl Focus {
         Self { role: Some(role), ..self }
     }
 
-    /// Searches cases with at most this many calls and faults, because another failure would end
-    /// most larger ones first.
+    /// Limits the search to cases with at most this many calls and faults. Most larger cases would
+    /// end with a different failure before they reach this one.
     pub fn within(self, calls: u16, faults: u16) -> Self {
         Self { max_calls: Some(calls), max_faults: Some(faults), ..self }
     }

@@ -1,17 +1,17 @@
 //! The properties of an engine to which searching, shrinking and replaying adapt.
 
-/// How an engine differs from one that runs a protocol. For those, every field is `false`.
+/// How an engine differs from the engines that run protocols, for which every field is `false`.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Properties {
-    /// A run costs so much that a search has few cases, and the shrinker few attempts. Both then
-    /// avoid runs that are unlikely to show something new.
+    /// Runs are so slow that a search has few cases, and the shrinker few attempts. Both then avoid
+    /// runs that are unlikely to show something new.
     pub has_costly_runs: bool,
-    /// It implements [`Engine::schedule`](crate::Engine::schedule).
+    /// The engine implements [`Engine::schedule`](crate::Engine::schedule).
     pub has_scheduler: bool,
-    /// It implements [`Engine::count`](crate::Engine::count).
+    /// The engine implements [`Engine::count`](crate::Engine::count).
     pub counts_evidence: bool,
-    /// It implements [`Engine::export`](crate::Engine::export).
+    /// The engine implements [`Engine::export`](crate::Engine::export).
     pub exports_disks: bool,
     /// Each operation is checked to survive serialization when it is drawn, so a search need not
     /// check its cases for that.

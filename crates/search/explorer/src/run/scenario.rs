@@ -1,7 +1,7 @@
 //! Scenarios: what to try with a protocol, and what must hold.
 //!
-//! The methods with `doc(hidden)` are not for users. Tribunal's own scenarios implement them, most
-//! of all the one that runs services and programs.
+//! The methods with `doc(hidden)` are not for users. Tribunal's own scenarios implement them,
+//! chiefly the scenario that runs services and programs.
 
 pub use super::shape::{Expected, Shape};
 
@@ -111,7 +111,8 @@ pub trait Scenario: Send + Sync + 'static {
         None
     }
 
-    /// Returns whether a case's operations are fit to show the [`focus`](Self::focus).
+    /// Returns whether a case with these operations can count as showing the
+    /// [`focus`](Self::focus).
     #[doc(hidden)]
     fn suits_focus(&self, _ops: &[&OpOf<Self>]) -> bool {
         true
@@ -179,8 +180,9 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn vary_case(&self, _case: &mut CaseFor<Self>) {}
 
-    /// Returns the seed of a search's case, if the scenario has planned that one. Otherwise returns
-    /// `Err` with its index among the cases that are not planned.
+    /// Returns the seed of the search's case at `index`, if that case is *planned*: built by the
+    /// scenario instead of generated at random. Otherwise returns `Err` with the case's index among
+    /// the unplanned cases.
     #[doc(hidden)]
     fn planned_seed(&self, index: u64) -> Result<world::Seed, u64> {
         Err(index)
@@ -192,8 +194,9 @@ pub trait Scenario: Send + Sync + 'static {
         None
     }
 
-    /// Returns the faults that the scenario keeps in the nodes' configurations, as they have no
-    /// [`Kind`](world::Kind). Each has an id for [`Origin::Fault`](world::Origin), and a text.
+    /// Returns the faults that the scenario stores in the nodes' configurations because they have
+    /// no [`Kind`](world::Kind). Each is an id for [`Origin::Fault`](world::Origin) and a
+    /// description.
     #[doc(hidden)]
     fn own_faults(&self, _nodes: &[ConfigOf<Self>]) -> Vec<(u32, String)> {
         Vec::new()
@@ -227,8 +230,8 @@ pub trait Scenario: Send + Sync + 'static {
         false
     }
 
-    /// Returns whether a fault may hit its machines, in a case with this many nodes. Shrinking
-    /// keeps to this rule, but a saved case that breaks it still replays.
+    /// Returns whether a fault is allowed on the machines that it affects, in a case with this many
+    /// nodes. Shrinking obeys this rule, but a saved case that breaks it still replays.
     #[doc(hidden)]
     fn admits(
         &self,
@@ -245,8 +248,8 @@ pub trait Scenario: Send + Sync + 'static {
         &["client (script)"]
     }
 
-    /// Returns whether a client learns only the number of its calls. Removing any of them then
-    /// removes its last operation.
+    /// Returns whether each client is told only how many calls to make, and chooses the operations
+    /// itself. Removing any of a client's calls then removes its last operation.
     #[doc(hidden)]
     fn has_counted_calls(&self) -> bool {
         false
@@ -258,8 +261,9 @@ pub trait Scenario: Send + Sync + 'static {
         true
     }
 
-    /// Writes a case for the scenario's own engine, which knows its types. That is much quicker
-    /// than writing a case file, each of whose values must be read back.
+    /// Serializes a case for the scenario's own engine, which knows its types. That is much faster
+    /// than the format of a case file, in which each value is checked by reading it back. `None`
+    /// selects that format.
     #[doc(hidden)]
     fn text_for_engine(&self, _case: &CaseFor<Self>) -> Option<String> {
         None
@@ -285,7 +289,8 @@ pub trait Scenario: Send + Sync + 'static {
         false
     }
 
-    /// Returns the most runs with which a search's failure is shrunk, if it limits them.
+    /// Returns the maximum number of runs for shrinking a search's failure, if the scenario sets
+    /// one.
     #[doc(hidden)]
     fn shrink_runs(&self) -> Option<u64> {
         None
@@ -385,7 +390,8 @@ pub enum Pass {
 pub struct Candidates<'a, C> {
     /// Runs and records a case.
     pub trace: &'a dyn Fn(&C) -> Traced,
-    /// Keeps a case if it still fails, and returns whether it does.
+    /// Runs a case, and makes it the smallest case so far if it still fails. Returns whether it was
+    /// kept.
     pub offer: &'a mut dyn FnMut(&C) -> bool,
 }
 

@@ -48,9 +48,9 @@ pub struct Shape {
     pub plan: u16,
     /// The kinds of faults that the protocol must survive.
     pub faults: Faults,
-    /// Whether random cases include [`FaultKind::Reboot`]. The default search, the systematic one
-    /// and fuzz targets have other cases too, which use reboots whenever `faults` allows them.
-    /// The default is `false`.
+    /// Whether random cases include [`FaultKind::Reboot`]. This does not affect scheduled cases,
+    /// the systematic search or fuzz targets, which use reboots whenever `faults` allows them. The
+    /// default is `false`.
     pub reboots: bool,
     /// Whether some cases use ordered connections instead of datagrams.
     pub streams: bool,

@@ -20,7 +20,7 @@ pub enum Meaning {
     Resent,
     /// A send belongs to an [`Exchange`].
     Decoded,
-    /// An operation starts that the verdict does not cite, but that may explain those that it does.
+    /// The start of an operation that the verdict does not cite, but that may explain a cited one.
     Related,
 }
 
@@ -32,54 +32,56 @@ pub use history::Intent;
 #[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Exchange {
-    /// The number of its connection.
+    /// The id of the connection that carries the request.
     pub connection: u64,
-    /// What it does.
+    /// What the request does, such as a read or a write.
     pub intent: Intent,
-    /// Its table, key or path.
+    /// The table, key or path that the request accesses.
     pub object: String,
-    /// Whether it uses HTTP. Otherwise its server is a database.
+    /// Whether the request uses HTTP. Otherwise its server is a database.
     pub is_http: bool,
     /// The request.
     pub request: String,
     /// The reply, if all of it was sent.
     pub reply: Option<String>,
-    /// Whether that is an error.
+    /// Whether the reply is an error.
     pub is_error: bool,
-    /// The status that a fault has given the caller instead.
+    /// The HTTP status that a fault gave the caller in place of the reply, if any.
     pub forged_status: Option<u16>,
-    /// Whether it gets another reply when the run's operations are made one at a time.
+    /// Whether the request gets a different reply in a serial run, which makes the same operations
+    /// one at a time.
     pub differs_from_serial: bool,
     /// When the request was sent.
     pub sent_at: u64,
-    /// When the server read it.
+    /// When the server read the request, if it did.
     pub read_at: Option<u64>,
-    /// When the reply was sent.
+    /// When the reply was sent, if it was.
     pub replied_at: Option<u64>,
-    /// When that was read.
+    /// When the caller read the reply, if it did.
     pub received_at: Option<u64>,
 }
 
-/// A recorded run, with all that its engine knows about it. [`Record`] and its events are
-/// exhaustive, so further facts go here.
+/// A recorded run, with the extra data that its engine provides. [`Record`] and its events are
+/// released and exhaustive, so new fields go here.
 #[doc(hidden)]
 pub struct Traced {
-    /// Its outcome.
+    /// The outcome of the run.
     pub outcome: Outcome,
-    /// Its events.
+    /// The run's events.
     pub record: Record,
     /// The meanings of some events, by their indices.
     pub meanings: BTreeMap<usize, Meaning>,
-    /// Its decoded requests.
+    /// The run's decoded requests.
     pub exchanges: Vec<Exchange>,
-    /// The time of the result that the verdict is about, in virtual nanoseconds, if the run has
-    /// gone on after that.
+    /// The time of the result that the verdict is about, in virtual nanoseconds, if the run
+    /// continued after that result.
     pub horizon: Option<u64>,
-    /// The ways in which it has not done what its case says, besides [`Record::missed`].
+    /// Describes each way in which the run deviated from its case, other than the faults in
+    /// [`Record::missed`].
     pub drift: Vec<String>,
     /// The event before each fault that is placed by a time or a count, by the fault's name.
     pub witnesses: BTreeMap<String, String>,
-    /// Why its pass shows nothing, if the engine knows that.
+    /// The reason why the run's pass proves nothing, if the engine knows of one.
     pub unchecked: Option<String>,
     /// The engine's own data, for its other methods and its scenario.
     pub data: Rc<dyn Any>,

@@ -1,5 +1,5 @@
-//! Scheduled cases whose times and faults the engine chooses. This module supplies the cluster and
-//! the operations.
+//! Runs scheduled cases on an engine that has its own scheduler, such as the engine for services.
+//! This module supplies the cluster and the operations, and the engine chooses times and faults.
 
 use super::space::Space;
 use super::workload::Pool;
@@ -21,7 +21,7 @@ pub(super) fn run(
 ) -> Option<(AnyCase, Judged)> {
     let engine = runner.engine().filter(|engine| engine.properties().has_scheduler)?;
 
-    // A random case supplies the cluster, and a call that serves as the template for all.
+    // A random case supplies the cluster, and one call that is the template for all calls.
     let narrow = CaseOptions { max_calls: Some(1), ..space.narrow.clone() };
     let mut case = from_seed(space.scenario, seed, &narrow);
     let template = case.calls.pop()?;

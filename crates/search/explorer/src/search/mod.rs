@@ -38,12 +38,12 @@ use strategy::RANDOM_PREFIX;
 use workload::CachedPool;
 use world::Seed;
 
-/// If a scenario favors the scheduler, the last of every so many cases is random.
+/// If a scenario favors the scheduler, only the last case in each group of this many is random.
 const FAVORED_PERIOD: u64 = 4;
 
 impl Strategy {
-    /// Returns the seed of the case with this index. The cases of a sweep have none. A search with
-    /// costly runs is short, so it skips the random prefix.
+    /// Returns the seed of the case with this index. This is not used for a sweep. A search with
+    /// costly runs has few cases, so it skips the all-random ones with which other searches start.
     pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, mut index: u64) -> Seed {
         let skips_prefix = self != Self::Random && runner.properties().has_costly_runs;
         if skips_prefix {
@@ -84,7 +84,7 @@ pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -
 pub(crate) enum Replay {
     /// The case needs no further check for determinism.
     Confirmed,
-    /// The search's own checks still apply.
+    /// The search must still apply its usual check for determinism.
     Unconfirmed,
     /// The two runs differ in this way.
     Differs(String),
@@ -113,10 +113,11 @@ impl<'a> Search<'a> {
         Self { runner, space, pool: CachedPool::default(), cursor: sweep::Cursor::default() }
     }
 
-    /// Generates and runs the case of a seed. A run under the scheduler or from a snapshot is
-    /// replayed without either if it does not pass, or if `replays` is set.
+    /// Generates and runs the case of a seed.
     ///
-    /// A failure that `is_trusted` accepts is not replayed.
+    /// If the first run used the scheduler or a snapshot, the case is replayed without them when it
+    /// does not pass, or when `replays` is set. A failure that `is_trusted` accepts is never
+    /// replayed.
     pub(crate) fn run(
         &mut self,
         seed: Seed,
@@ -154,7 +155,8 @@ impl<'a> Search<'a> {
         Tried { case, judged, replay }
     }
 
-    /// Compares a run under the scheduler or from a snapshot with its replay, whose verdict counts.
+    /// Compares a run under the scheduler or from a snapshot with its replay. The search reports
+    /// the verdict of `replayed`, which this function may change to unknown.
     fn compare_runs(
         &self,
         seed: Seed,
@@ -210,7 +212,8 @@ impl<'a> Search<'a> {
         }
         if space.narrow.engine.is_some() {
             let mut case = random();
-            // Selected operations may write nothing, and a disk fault then has no effect.
+            // Conflicting operations from the pool may all be reads, so that a disk fault has no
+            // effect. Keep the random operations if only disk faults are allowed.
             let needs_writes = !space.allowed.is_empty() && space.allowed.without(DISKS).is_empty();
             if !needs_writes {
                 pool.contend(space, &mut case, &mut SeededChoices::new(!seed.0));

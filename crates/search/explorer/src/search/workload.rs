@@ -23,7 +23,8 @@ struct Traits {
 }
 
 impl Traits {
-    /// Splits a text into its values, which are numbers and strings, and the frame around them.
+    /// Splits a text into its values, which are numbers and strings, and the frame around them. For
+    /// example, `Put(7, "a")` has two values, the frame `Put(, )` and the key `7`.
     fn of(text: &str) -> Self {
         let mut rest = text;
         let mut frame = String::new();
@@ -70,7 +71,7 @@ pub(super) struct Pool {
 /// A subset of a pool's operations.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Class {
-    /// Their variant, or `None` for any.
+    /// The operations' variant, or `None` for any.
     variant: Option<u64>,
     keyed: Keyed,
 }
@@ -92,7 +93,7 @@ enum Keys {
 }
 
 impl Keys {
-    /// Chooses one key three times in four.
+    /// Returns `One` three times in four, and otherwise `Any`.
     fn draw(c: &mut SeededChoices) -> Self {
         if c.below(4) == 0 { Self::Any } else { Self::One }
     }
@@ -178,7 +179,8 @@ impl Pool {
         let mut rarest = || (0..draws).map(|_| c.pick(&self.variants)).min_by_key(|(_, n)| *n);
         let favored: Vec<u64> = (0..few).filter_map(|_| Some(rarest()?.0)).collect();
 
-        // A last read shows the damage. Sometimes one in three other operations is a read too.
+        // A final read reveals any lost or corrupt state. In some workloads, one in three of the
+        // other operations is a read too.
         let (ends_with_read, reads_in_three) =
             c.pick(&[(false, 0), (true, 0), (true, 0), (true, 1)]);
         let variant = |nth| {
@@ -210,7 +212,8 @@ impl Pool {
             return (self.take(space, nodes, keys, &vec![None; calls], c), calls);
         }
 
-        // The engine chooses the mix, so it gets enough of each for three quarters of the calls.
+        // The engine chooses the mix of updates and reads, so supply enough of each for three
+        // quarters of the calls.
         let each = (3 * calls).div_ceil(4);
         let variant = |nth| Some(c.pick(if nth < each { &updates } else { &self.reads }));
         let variants: Vec<_> = (0..2 * each).map(variant).collect();
@@ -243,8 +246,8 @@ impl Pool {
         for &variant in variants {
             let start = c.below(size as u64) as usize;
             let class = |keyed| Class { variant, keyed };
-            // Give up the shared key first, and then the variant. An operation without a key
-            // fits any key.
+            // Prefer an operation with both the variant and the shared key, then one with only the
+            // variant, and then any. An operation without a key fits any key.
             let found = shared_key
                 .and_then(|key| {
                     stock.next(start, &[class(Keyed::With(key)), class(Keyed::Without)])

@@ -9,8 +9,11 @@
 //! A *candidate* is an edited copy of the best case so far, and replaces it if it fails in the same
 //! way. This file orders the passes and judges candidates. The submodules propose them.
 //!
-//! A scenario with slow runs has a quick pass of its own, which comes first. If that leaves a small
-//! case of a search's failure, the other passes are skipped.
+//! A scenario with slow runs has a quick pass of its own, which comes first. If a search is waiting
+//! for the result and that pass leaves a small case, the other passes are skipped.
+//!
+//! To *pin* a call or a fault is to fix it at the time at which it happened, so that removing other
+//! parts does not move it. To *anchor* it is to tie it to the event before it.
 //!
 //! The result is 1-minimal: without any one of its calls, faults, clients or removable nodes, it no
 //! longer fails with the signature. If a limit is reached first (40,000 runs, 100 million steps, or
@@ -177,7 +180,7 @@ struct Shrinker<'a> {
     recorded: Recorded,
 }
 
-/// The case that was recorded last. Where runs are costly, its record is reused.
+/// The most recently recorded case and its run, which is reused if runs are costly.
 struct Recorded {
     case: AnyCase,
     run: Rc<Traced>,

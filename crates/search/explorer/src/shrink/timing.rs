@@ -16,7 +16,7 @@ const TIMING: Faults =
 /// The maximum number of messages to try for one fault.
 const MAX_MESSAGES: usize = 40;
 
-/// The delay that stands for a fault without a duration, such as a clock rate.
+/// The delay to try in place of a fault that has no duration of its own, such as a clock rate.
 const DEFAULT_DELAY: Duration = Duration::from_millis(50);
 
 impl Shrinker<'_> {
@@ -36,7 +36,8 @@ impl Shrinker<'_> {
         self.best != before
     }
 
-    /// Tries delays of three lengths on the messages of the run without the fault at `index`.
+    /// Removes the fault at `index`, and tries to delay one message instead. The delays are a round
+    /// trip, then the fault's own duration, and then the maximum.
     fn replace_by_delay(&mut self, index: usize) {
         let mut without = self.best.clone();
         let Fault { id, mut kind, .. } = without.faults.remove(index);

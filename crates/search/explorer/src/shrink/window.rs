@@ -6,7 +6,7 @@ use super::edit::drop_call;
 use history::sort::SortIndirectly as _;
 use std::collections::BTreeSet;
 
-/// Workloads with at most this many calls are left to the other steps.
+/// Workloads with at most this many calls are left to the other passes.
 const SHORT: usize = 32;
 
 impl Shrinker<'_> {

@@ -68,12 +68,13 @@ fn shrink_and_describe(
     let seed = case.seed;
     let unrepeatable = |event| Broken::Nondeterminism { seed, event };
 
-    // Confirm the failure. Where runs are costly, save some: use the run that the shrinker needs
-    // anyway, and check only the shrunk case for determinism.
+    // Confirm the failure. If runs are costly, minimize their number: reuse the run that the
+    // shrinker needs anyway, and check only the shrunk case for determinism.
     let is_thrifty = runner.properties().has_costly_runs && effort.is_some();
     let Some(run) = failing_run(runner, &case, is_thrifty) else { return Ok(None) };
     let first = run.outcome.clone();
-    // With snapshots, the search's own run can serve as the second, which saves a slow start.
+    // Checking determinism takes a second run. Skip it if `cold_digest`, which is from an earlier
+    // run, already matches: that saves booting the machines again.
     if !is_thrifty && cold_digest != Some(first.digest) {
         repeat::check(runner, &case, &first).map_err(unrepeatable)?;
     }
@@ -114,8 +115,9 @@ fn shrink_and_describe(
     Ok(describe(runner, shrunk, run).map(of_original))
 }
 
-/// Records a run of a case that fails, or returns `None` if none does. With `is_thrifty`, the first
-/// attempt is a run that the engine remembers for the shrinker.
+/// Runs a case until it fails, and returns that run. Returns `None` if no attempt fails; a
+/// nondeterministic engine gets several. With `is_thrifty`, the first attempt is a run that the
+/// engine caches for the shrinker.
 fn failing_run(runner: Runner<'_>, case: &AnyCase, is_thrifty: bool) -> Option<Traced> {
     if is_thrifty {
         let run = runner.for_shrinking().trace(case);

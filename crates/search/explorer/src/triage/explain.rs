@@ -21,7 +21,7 @@ use world::{Fault, Place, TraceEvent};
 
 /// The number of continuations from each branch point.
 const CONTINUATIONS: u64 = 200;
-/// Fewer continuations than this would measure only noise.
+/// The minimum number of continuations from a branch point. Fewer would measure only noise.
 const MIN_CONTINUATIONS: u64 = 20;
 /// The maximum number of branch points.
 const BRANCH_POINTS: usize = 40;
@@ -91,8 +91,8 @@ fn passing_milder_faults(run: &FailingRun<'_>, index: usize) -> Vec<Variant> {
     variants
 }
 
-/// Returns the run that follows the failing one longest, preferably one with all calls. Among
-/// equals, it is the first.
+/// Returns the passing run that shares the longest prefix of events with the failing run. Variants
+/// that keep all calls take priority, and the first variant wins a tie.
 fn nearest(run: &FailingRun<'_>, variants: &[Variant]) -> Option<Nearest> {
     let compared = variants.iter().rev().map(|variant| (variant.keeps_calls, run.compare(variant)));
     let (_, nearest) =
@@ -114,7 +114,8 @@ fn rise(interval: &Turning) -> f64 {
 /// Returns them in order.
 fn bisect(run: &FailingRun<'_>) -> Vec<Futures> {
     let affordable = MAX_STEPS / (run.steps.max(1) * BRANCH_POINTS as u64);
-    // A run that is too long for the minimum is a livelock.
+    // Give up if the run is too short to bisect, or so long, as in a livelock, that the minimum
+    // number of continuations would exceed the step budget.
     if run.steps < 2 || affordable < MIN_CONTINUATIONS {
         return Vec::new();
     }

@@ -22,20 +22,20 @@ use world::{EventKind, Fault, Kind, Origin, Place, Seed, TraceEvent, describe_wi
 pub struct FailingRun<'a> {
     pub(super) runner: Runner<'a>,
     pub(super) case: AnyCase,
-    /// The number of its steps.
+    /// The number of steps in the run.
     pub(super) steps: u64,
-    /// Its failure.
+    /// The run's failure.
     pub anomaly: Anomaly,
-    /// Its events, without the attached history.
+    /// The run's events, without the attached history.
     pub events: Vec<TraceEvent>,
-    /// The names of its machines.
+    /// The names of the machines.
     pub names: Vec<String>,
 }
 
 /// Describes the parts of a case in the terms of its subject.
 pub trait Wording {
-    /// Returns a call's operation. `planned` is the text of the one in the case, and `start` is the
-    /// call's first event.
+    /// Returns the text of a call's operation. `planned` is the operation's text in the case, and
+    /// `start` is the call's first event, if the call has started.
     fn operation(&self, planned: String, start: Option<&TraceEvent>) -> String;
 
     /// Describes a fault by what it has hit in the run.
@@ -56,11 +56,11 @@ pub struct Removal {
 
 /// A case that differs from the failing one in one part.
 pub struct Variant {
-    /// How it differs.
+    /// How the variant differs from the failing case.
     pub(super) change: String,
     pub(super) case: AnyCase,
-    /// Whether it has all calls. Such a variant says more, because removing a call may only hide
-    /// the failure from the clients.
+    /// Whether the variant keeps all calls. Such a variant is more informative, because removing a
+    /// call may only hide the failure from the clients.
     pub keeps_calls: bool,
 }
 
@@ -80,12 +80,12 @@ impl<'a> FailingRun<'a> {
         Some(Self { runner, case, steps: outcome.steps, anomaly, events, names })
     }
 
-    /// Returns the seed of its case.
+    /// Returns the seed of the failing case.
     pub fn seed(&self) -> Seed {
         self.case.seed
     }
 
-    /// Returns its case as its engine takes it.
+    /// Serializes the failing case for its engine. Returns `None` if it cannot be serialized.
     pub fn case_text(&self) -> Option<String> {
         for_engine(self.runner.scenario(), &self.case).ok()
     }
@@ -121,7 +121,8 @@ impl<'a> FailingRun<'a> {
             removals.push(self.run_without(what, start, case));
         }
 
-        // A setting applies from the start, so a run without it has no common beginning to show.
+        // A setting applies from the start, so a run without it shares no prefix with the failing
+        // run, and is not worth comparing.
         for (what, nodes) in scenario.unusual_settings(&self.case.nodes) {
             let removal = self.run_without(what, Some(0), AnyCase { nodes, ..self.case.clone() });
             removals.push(Removal { passing: None, ..removal });
@@ -139,7 +140,7 @@ impl<'a> FailingRun<'a> {
         let client = self.name(self.case.client_node(call.client));
         let what = format!("{client}: {}", operation(&self.events, &text));
 
-        // A client that only learns the number of its calls can lose none but its last.
+        // If a client is told only how many calls to make, only its last call can be removed.
         let is_last = self.case.calls[index + 1..].iter().all(|later| later.client != call.client);
         if !is_last && scenario.has_counted_calls() {
             let part = Part { what, without: Without::Impossible };

@@ -46,8 +46,9 @@ pub(crate) fn check(
     let saved = Context::of(text);
     let context = runner.context(&repro.case, &run);
 
-    // A pass proves nothing if the case has drifted. But if the fix itself may have removed a
-    // fault's event, its absence is only worth a note.
+    // A pass proves nothing if the case has drifted. The exception is a fixed case on an engine
+    // with unstable events: the fix itself may have removed a fault's event, so the drift only gets
+    // a note.
     let mut replayed = Replayed::of(&repro, &run.outcome.verdict);
     let mut drifted = None;
     if replayed == Replayed::Passes
@@ -92,7 +93,7 @@ pub(crate) fn check(
         notes.push(format!("  nearby   {cases} did not have this failure either"));
     }
 
-    // Other machine code takes other paths, so there a pass does not show that the bug is gone.
+    // Code for another architecture takes different paths, so a pass there does not prove a fix.
     if repro.status == Status::Open
         && run.outcome.verdict.holds()
         && let Some(processor) = context.other_processor(&saved)
@@ -149,7 +150,7 @@ fn notes(
 
 /// The result of trying a case's neighbors.
 struct Neighbors {
-    /// Their number, including those that are known to pass.
+    /// The number of neighbors tried, including those skipped because they are known to pass.
     tried: usize,
     failing: Option<FailingNeighbor>,
 }
@@ -162,8 +163,8 @@ struct FailingNeighbor {
     run: Traced,
 }
 
-/// Runs a case's neighbors until one has the saved failure. The engine remembers under `key` how
-/// many of the first ones have passed, and those do not run again.
+/// Runs a case's neighbors in order, until one has the saved failure. The engine caches under `key`
+/// how many leading neighbors have passed, so that later commands skip them.
 fn try_neighbors(
     runner: Runner<'_>,
     repro: &Repro<AnyCase>,
@@ -209,7 +210,8 @@ fn try_neighbors(
     Neighbors { tried, failing: None }
 }
 
-/// Describes the first way in which a run has not done what its case says.
+/// Describes the first way in which a run deviated from its case, such as a fault that found no
+/// event. Returns `None` if the run followed its case.
 fn drift(run: &Traced) -> Option<String> {
     let missed = |fault: &Fault| {
         let kind = fault_word(fault.kind.kind().name());

@@ -36,7 +36,7 @@ pub struct Explored {
     pub contradicted: Vec<String>,
     /// The replays of the subject's own saved cases.
     pub(crate) replayed: Vec<Replayed>,
-    /// The problems in `contradicted` with cases that no test claims.
+    /// The messages in `contradicted` that are about saved cases that no test runs.
     #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
     pub(crate) unclaimed: Vec<String>,
     /// The result for `merge`, if the search is a shard.
@@ -52,7 +52,8 @@ struct Files {
     drafts: AssertUnwindSafe<Drafts>,
     /// The drafts at the end of the search, by signature. The user has been told their paths.
     announced: Vec<(String, PathBuf)>,
-    /// Whether the drafts stay. Those of a scenario do only if the test reports its failure.
+    /// Whether the drafts are kept on drop. A scenario's drafts are kept only if the test reports
+    /// or saves its failure.
     are_kept: AtomicBool,
 }
 
@@ -179,8 +180,9 @@ impl Explored {
         if is_replayed { None } else { Some(exhibit) }
     }
 
-    /// Returns the findings to save from a search that has stopped at a failure. A system's search
-    /// may have passed differences in replies before that.
+    /// Returns the findings to save from a search that has stopped at a failure. That is only the
+    /// first finding, except for a system. Its search continues past cases that differ from a
+    /// serial run only in their replies, so it may have several findings.
     fn kept_findings(&self) -> &[Finding] {
         let findings = &self.report.findings;
         match self.caller {

@@ -10,8 +10,8 @@ use explorer::{Counterexample, Finding, page, repro};
 use std::path::Path;
 
 impl Explored {
-    /// Saves and reports the unshrunk failures besides the first: those of a system, those with a
-    /// draft, and with `all` a case of every other signature.
+    /// Saves and reports the failures after the first, which are not shrunk. These are all failures
+    /// of a system, and otherwise those that have a draft. With `all`, every signature is saved.
     pub(crate) fn save_later_findings(&self, all: bool) -> Vec<Reported> {
         let mut reports = Vec::new();
         let mut unreported = self.files.drafts.list();
@@ -30,7 +30,7 @@ impl Explored {
             }
         }
 
-        // Another thread has found these in cases that come after the search's end.
+        // The remaining drafts are from cases after the search's end, which other threads had run.
         let name = self.caller.title(&self.report.scenario);
         for (signature, path) in unreported {
             let path = self.caller.shown(&path);
@@ -55,7 +55,8 @@ impl Explored {
         let drafts = &self.files.drafts;
         let signature = finding.anomaly.signature();
 
-        // A draft is the case of the fastest thread, but the report has the earliest seed.
+        // The draft holds whichever case a thread found first, but the report names the earliest
+        // seed. Replace the draft, so that the file matches the report.
         if drafts.text(finding).is_ok() {
             drafts.discard(&signature);
         }

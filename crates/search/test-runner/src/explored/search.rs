@@ -37,7 +37,7 @@ pub(crate) struct Plan {
     pub(crate) shrink_time: Option<Duration>,
     /// The directories with the cases to replay. The first has the committed ones.
     pub(crate) saved: Vec<PathBuf>,
-    /// Whether a saved case takes the place of the search, if its failure would end that.
+    /// Whether to skip the search if a saved case has a failure at which the search would stop.
     pub(crate) stops_at_saved: bool,
     /// The directory for new cases.
     pub(crate) repros: PathBuf,
@@ -84,7 +84,8 @@ pub(crate) fn run(
     Ok(explored)
 }
 
-/// Runs only the case of one seed. Prints its trace unless it fails, when the report has that.
+/// Runs only the case of one seed. Prints its trace if it does not fail; a failure's trace is
+/// printed with the report instead.
 fn rerun_seed(
     subject: &dyn Subject,
     seed: SeedToken,
@@ -231,8 +232,8 @@ fn search(
     searched.unwrap_or_else(|| Ok(Report { interrupted: true, ..Report::empty(&subject.name()) }))
 }
 
-/// Runs the findings after the first again, for their traces and their anchors. Shrinking each
-/// could take longer than the search.
+/// Reruns the findings after the first, to get their traces and to tie their faults to events. They
+/// are not shrunk, which could take longer than the search.
 fn explain_later(
     failures: &Failures<'_>,
     stop: &AtomicBool,
@@ -338,12 +339,13 @@ fn replay_own_cases(subject: &dyn Subject, plan: &Plan, report: &mut Report) -> 
 /// Decides where new failures are saved, and which saved cases count as their duplicates.
 fn prepare_files(subject: &dyn Subject, plan: &Plan, replayed: &[Replayed]) -> Files {
     let caller = &plan.caller;
-    // A single seed's case is not shrunk. In the source tree, it would keep a smaller one from
-    // being saved.
+    // A single seed's case is not shrunk, so save it in a temporary directory. In the source tree,
+    // a smaller case with its signature would later be dropped as a duplicate.
     let is_temporary = plan.alone.is_some() && plan.repros == repro_dir();
     let repros = if is_temporary { caller.temporary_repros() } else { plan.repros.clone() };
 
-    // Only a case that is known to fail as saved can stand for a new failure.
+    // A new failure counts as a duplicate only of a case that is known to still fail as saved.
+    // Collect the others. A scenario's cases that were not replayed are assumed to still fail.
     let mut stale = saved(&subject.name(), &repros);
     stale.retain(|path| match replayed.iter().find(|case| case.path == *path) {
         Some(case) => case.problem().is_some() || case.is_ignored(&plan.budget),

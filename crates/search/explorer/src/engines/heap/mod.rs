@@ -2,8 +2,8 @@
 //!
 //! The simulated cluster is [`World`], from `world::heap`. This module steps it, and calls the
 //! scenario's checks. Between two steps, `monitor` measures pending work, and `recorder` keeps the
-//! nodes' states for the page. A run's options are in `run/watch.rs`, because mutants and the
-//! erased scenario pass them on.
+//! nodes' states for the HTML report. A run's options are in `run/watch.rs`, because mutants and
+//! the erased scenario pass them on.
 
 mod monitor;
 mod recorder;

@@ -1,8 +1,9 @@
 //! Ties a protocol's lines to their causes, so that hiding lines does not hide why a node acted.
 //!
-//! A trace names the input that caused each write. The heap engine traces a message when it
-//! arrives, not when it is handled, so it tags each write with the number of inputs that still
-//! wait.
+//! A trace names the input that caused each write: a message, a request or a timer. The heap engine
+//! records a message when it arrives, not when it is handled, so the latest arrival need not be the
+//! cause. The engine therefore tags each write with the number of arrivals still queued. For
+//! example, after three arrivals, a write with a backlog of 1 comes from handling the second.
 
 use super::lines::about;
 use super::model::{Line, Rank, Row};
@@ -12,13 +13,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
-/// How many rows above a write a reader finds its cause without help.
+/// A write's cause is not repeated if it appears within this many rows above the write.
 const NEARBY_ROWS: usize = 4;
 /// How many of a node's lines are kept before a fault that hits it.
 const BEFORE_FAULT: usize = 2;
-/// How many are kept after the fault.
+/// How many of a node's lines are kept after a fault that hits it.
 const AFTER_FAULT: usize = 3;
-/// A run with more faults has not been shrunk, and most of its faults are irrelevant.
+/// Lines are kept around faults only if the run has at most this many faults. A run with more is
+/// assumed not to be shrunk, so that most of its faults are irrelevant.
 const MAX_FAULTS: usize = 2;
 
 /// The inputs of one incarnation of a node, as indices of events.
@@ -26,14 +28,14 @@ const MAX_FAULTS: usize = 2;
 struct Inbox {
     /// The messages and requests. The node handles them in this order.
     arrivals: Vec<usize>,
-    /// How many of them the node is known to have taken.
+    /// How many of `arrivals` the node is known to have started handling.
     taken: usize,
-    /// The input of the node's latest handler, unless that handled its start.
+    /// The input of the node's latest handler. `None` until it handles one after starting.
     current: Option<usize>,
 }
 
 impl Inbox {
-    /// Takes all arrivals but those that were still waiting at `event`.
+    /// Marks all arrivals as taken, except those that were still queued at `event`.
     fn advance_to(&mut self, event: &TraceEvent) {
         let waiting = match event.tag() {
             Some(Tag::Backlog(count)) => count.into(),
@@ -72,7 +74,7 @@ fn causes_of_writes(events: &[TraceEvent]) -> FxHashMap<usize, usize> {
     causes
 }
 
-/// Appends its cause to each shown write, unless a row just above has that cause.
+/// Appends `(on CAUSE)` to each shown write, unless a row just above already shows that cause.
 pub(super) fn name_causes(
     rows: &mut [Row],
     events: &[TraceEvent],
@@ -154,9 +156,9 @@ pub(super) fn keep_around_faults(lines: &mut [Line], events: &[TraceEvent]) {
     }
 }
 
-/// Adds a line for the first timer of each name on a node, if it has none because the node did
-/// nothing visible. Such a timer may still have changed what the node does later, as when a lease
-/// expires in memory.
+/// Adds a line for the first timer of each name on each node, if that timer has no line because its
+/// handler did nothing visible. Such a timer may still have changed what the node does later, as
+/// when a lease expires in memory.
 pub(super) fn add_silent_timers(lines: &mut Vec<Line>, events: &[TraceEvent], noise: &[&str]) {
     let mut seen = FxHashSet::default();
 

@@ -1,8 +1,9 @@
 //! Hides the least important lines of a long trace, and summarizes them.
 //!
-//! Lines are kept by their [`Rank`], and among equals the later ones, which are closer to the
-//! failure. A *gap* is a stretch of hidden lines. A *row* is a kept line (`Ok`) or a summary of
-//! hidden ones (`Err`). Summaries take space too, so their place decides how many lines fit.
+//! Lines are kept by their [`Rank`]. Within a rank, later lines are preferred, because they are
+//! closer to the failure. A *gap* is a stretch of hidden lines. A *row* is a kept line (`Ok`) or a
+//! summary of hidden ones (`Err`). Summaries take rows too, so their placement decides how many
+//! lines fit. A trace is *crowded* if it has too many gaps to summarize each one.
 
 use super::merge::join;
 use super::model::{Line, Rank, Row};
@@ -17,15 +18,18 @@ const MAX_GROWTH: usize = 3;
 /// Where a trace mentions its hidden lines.
 #[derive(Clone, Copy)]
 enum Summary {
-    /// In place of each gap. This is preferred, because it shows when they happened.
+    /// In place of each gap. This is preferred, because it shows when the hidden events happened.
     PerGap,
     /// Once, at the top. A crowded trace has heartbeats or other messages between any two important
     /// lines, so a summary for each gap would fill half of it.
     AtTop,
 }
 
-/// Shortens a trace to about `most` rows. It counts as crowded if it is too long and its scenario
-/// declares `noise`, or if summaries of its gaps would displace a disk write.
+/// Shortens a trace to about `most` rows.
+///
+/// The trace counts as crowded, and gets a single summary at the top, in two cases: it is too long
+/// and its scenario declares `noise` messages, or a summary for each gap would displace a disk
+/// write.
 pub fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) -> Vec<Row> {
     let essential = count_essential(&lines);
 
@@ -38,7 +42,8 @@ pub fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) 
         }
     }
 
-    // A crowded trace shows no minor lines. Set them aside, so that they prevent no merge.
+    // A crowded trace shows no minor lines. Set them aside, so that they do not keep the lines
+    // around them from being merged.
     let (mut major, minor): (Vec<_>, Vec<_>) =
         lines.into_iter().partition(|line| line.rank < Rank::Minor);
     // Merging writes into one line hides when each happened, so it is a last resort.
@@ -99,8 +104,9 @@ fn count_rows(kept: &[bool], summary: Summary) -> usize {
     kept.iter().filter(|is_kept| **is_kept).count() + summaries
 }
 
-/// Raises the limit of rows to fit all disk writes and one summary, unless there are too many. Any
-/// write may decide the verdict.
+/// Returns a row limit that fits all disk writes and one summary, because any write may decide the
+/// verdict. Returns `most` unchanged if the vital lines alone fill it, or if the trace would grow
+/// by more than a factor of [`MAX_GROWTH`].
 fn grow_for_writes(lines: &[Line], most: usize) -> usize {
     let essential = count_essential(lines);
     let can_fit = count_up_to(lines, Rank::Vital) < most && essential < MAX_GROWTH * most;

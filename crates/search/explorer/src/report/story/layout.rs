@@ -16,7 +16,7 @@ const TEXT_WIDTH: usize = LINE_WIDTH - TIME_WIDTH;
 const COLUMNS_TIME_WIDTH: usize = 8;
 const LIST_TIME_WIDTH: usize = 9;
 
-/// The bounds of the distance between two columns. A longer line runs into the next column.
+/// The minimum and maximum width of a column. A longer line runs into the next column.
 const MIN_COLUMN_WIDTH: usize = 8;
 const MAX_COLUMN_WIDTH: usize = 18;
 

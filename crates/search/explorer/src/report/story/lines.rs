@@ -1,8 +1,8 @@
 //! Collects the lines of a trace, and ranks each by its importance.
 //!
-//! A [`Narrator`] has the rules that hold for every subject: operations, writes, faults and
-//! repetitions. Its caller walks through the events, and words those that are specific to its
-//! subject. `protocol` does that for the effects of a `Node`.
+//! A [`Narrator`] applies the rules that protocols and services share: those for operations,
+//! writes, faults and repetitions. Its caller iterates over the events, and supplies the text for
+//! all other events. The module `protocol` is the caller for the effects of a `Node`.
 //!
 //! A line's [`Rank`] decides how early it is hidden, and a smaller rank is more important. *Noise*
 //! is the messages that a scenario declares unimportant. The *heal* is the end of all faults. Times
@@ -130,8 +130,8 @@ impl<'a> Narrator<'a> {
         self.push(self.index, event, rank, text);
     }
 
-    /// Appends a line. A repetitive one becomes a `Repeat`, unless it matters as much as a write
-    /// and is no mark.
+    /// Appends a line. A line that is noise or has appeared too often is demoted to `Repeat`. Lines
+    /// of rank `Written` or a more important one are exempt, unless they are marks.
     fn push(&mut self, index: usize, event: &TraceEvent, mut rank: Rank, text: String) {
         let about = about(event).to_owned();
         let count = self.counts.entry((event.node, text.clone())).or_default();
@@ -173,8 +173,8 @@ impl<'a> Narrator<'a> {
         self.tentative = None;
     }
 
-    /// Adds the line of an event that reads the same for every subject, and ignores any other.
-    /// `text` is the event's text as the subject shows it.
+    /// Adds the line for an event that protocols and services show in the same way, and ignores any
+    /// other event. `text` is the event's text as the caller has formatted it.
     pub fn add_common(&mut self, event: &TraceEvent, text: &str) {
         match event.what {
             // Minor, because the client's result gets its own line.
@@ -293,12 +293,14 @@ impl<'a> Narrator<'a> {
         self.add(event, if is_cited { Rank::Decisive } else { Rank::Vital }, text);
     }
 
-    /// Returns whether a fault has sent this call again, and counts that copy as arrived.
+    /// Returns whether a copy of this call that a fault has resent is still expected, and marks
+    /// that copy as arrived.
     pub(super) fn take_resent(&mut self, call: Origin) -> bool {
         self.resent.remove(&call)
     }
 
-    /// Returns whether a `Fault` event injects its fault. A fault's later events are its damage.
+    /// Returns whether a `Fault` event is the first of its fault, which injects it. Later events of
+    /// the same fault report its *damage*, such as a lost record.
     pub fn is_injection(&self, event: &TraceEvent) -> bool {
         self.cause(event).is_none_or(|fault| !self.injected.contains(&fault.id))
     }

@@ -2,7 +2,7 @@
 //!
 //! - `model`: a line and its rank
 //! - `words`: titles, counts and times
-//! - `lines`: collects and ranks the lines, by the rules that hold for every subject
+//! - `lines`: collects and ranks the lines, by the rules that protocols and services share
 //! - `protocol`: the text of each event of a protocol
 //! - `terse`: shortens `Debug` text
 //! - `fold`: hides lines when there are too many

@@ -1,4 +1,4 @@
-//! What the stages of a trace pass to each other: its ranked lines and its widths.
+//! The types and constants that all stages of formatting a trace share: ranked lines and widths.
 
 use world::{EventKind, TraceEvent};
 
@@ -54,8 +54,8 @@ pub struct Line {
 pub type Row = Result<Line, String>;
 
 impl Line {
-    /// Returns the kind of the line's event. A client's fault has no event, and borrows the index
-    /// of the next one.
+    /// Returns the kind of the line's event, or `None` if that event is on another machine. This
+    /// happens for a client's fault, which has no event and borrows the index of the next one.
     pub(super) fn kind(&self, events: &[TraceEvent]) -> Option<EventKind> {
         let event = &events[self.event];
         (event.node.index() == self.node).then_some(event.what)

@@ -33,7 +33,8 @@ pub fn title(scenario: &str, mutant: Option<&str>) -> String {
     }
 }
 
-/// Returns the name of a system's file with that of its folder.
+/// Returns the title of a system: the name of its directory and its file, as in
+/// `shop/tribunal.toml`.
 #[doc(hidden)]
 pub fn system_title(folder: &std::path::Path, file: &str) -> String {
     std::path::Path::new(folder.file_name().unwrap_or_default()).join(file).display().to_string()

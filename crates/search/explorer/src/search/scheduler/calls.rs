@@ -89,8 +89,8 @@ impl Scheduler {
         let hub = self.chance(self.style.to_leader).then_some(self.hub);
         let target = target.or(focus).or(hub);
 
-        // Each idle client proposes a node. One that can reach its node is best, and then one
-        // whose node is the target.
+        // Each idle client proposes a node. Prefer a client that can reach its node, and among
+        // those, one that proposes the target.
         let count = self.calls.clients.len();
         let first = self.rng.below(count as u64) as usize;
         let idle = (first..count).chain(0..first).filter(|client| !run.is_calling(*client as u16));

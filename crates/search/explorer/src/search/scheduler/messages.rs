@@ -15,8 +15,8 @@ use node::{NodeId, mix};
 use world::parts::{Arrival, Control, nanos};
 use world::{FaultKind, Origin, Profile};
 
-/// How much less than the longest delay a message is held, in nanoseconds. A release may be
-/// postponed to avoid a tie.
+/// The margin below the maximum delay at which a held message must be released, in nanoseconds. It
+/// is needed because a release may be postponed to avoid a tie.
 const HOLD_MARGIN: u64 = 100_000;
 
 /// The time by which `echo` delivers old messages ahead of a new one, in nanoseconds.
@@ -36,7 +36,7 @@ struct Held {
     handle: usize,
     message: Arrival,
     cause: Cause,
-    /// When it would have arrived.
+    /// When the message would have arrived if it were not held.
     since: u64,
 }
 
@@ -153,7 +153,7 @@ impl Scheduler {
         let is_spared = self.style.one_at_a_time && self.messages.originals().next().is_some();
         let mut missing = 0;
         if !is_spared && self.chance(affected) {
-            // A node can be picked twice, so even a stalled broadcast may reach some.
+            // A node can be picked twice, so even a stalled broadcast may reach some receivers.
             let picks = if self.chance(stalled) { sends } else { sends / 2 };
             for _ in 0..picks {
                 missing |= 1 << self.other_than(sender).0;
@@ -262,7 +262,7 @@ impl Scheduler {
         let wants_original = self.chance(odds::RELEASE_ORIGINAL);
         let wants_focus = self.chance(odds::RELEASE_TO_FOCUS);
 
-        // Starting at a random message, take the first that fits these wishes best.
+        // Starting at a random message, take the first that best matches these preferences.
         let held = &self.messages.held;
         let start = self.rng.below(held.len() as u64) as usize;
         let rank = |index: &usize| {

@@ -88,7 +88,7 @@ pub(super) struct Scheduler {
     calls: Calls,
     /// The time of the next move, unless a notable step postpones it.
     due: u64,
-    /// When the current burst of steps began, or `None` while the scheduler is letting time pass.
+    /// When the current burst of notable steps began, or `None` during a `Move::Wait`.
     burst: Option<u64>,
     /// The kinds of steps that each node has taken. Every move except `Move::Wait` clears the list.
     seen: Vec<u64>,
@@ -129,7 +129,8 @@ impl Schedule for Scheduler {
 
             if next <= self.due {
                 let is_faulty = self.healed_at.is_none_or(|healed_at| next < healed_at);
-                // A release can spill over the heal, and its stream must still stay in order.
+                // A released message may arrive after the heal, so keep intercepting until then to
+                // preserve the order of its stream.
                 if (is_faulty || self.messages.is_releasing(next)) && self.intercept(next, run) {
                     continue;
                 }
@@ -214,7 +215,7 @@ impl Scheduler {
             self.plan_interruption(activity, run);
             is_notable |= self.begins_term(activity);
         }
-        // The same step counts as another kind on each node.
+        // Mix in the node's id, so that a kind of step is new once for each node.
         let kind = signature ^ (u64::from(node.0) << 1);
         if !self.seen.contains(&kind) {
             self.seen.push(kind);
@@ -260,7 +261,7 @@ impl Scheduler {
         self.burst = Some(at);
         self.set_due(at + self.times.hops(odds::REACTION_HOPS) + nanos(START));
 
-        // The sequel of an earlier fault comes before any new move.
+        // Following up on an earlier outage or restart takes priority over a new move.
         if !self.continue_outages(at, run) && !self.follow_restart(at, run) {
             if !self.is_quiet && self.should_wait(at) {
                 return self.wait(at);

@@ -17,11 +17,11 @@ use std::time::Duration;
 use world::parts::{Activity, Arrival, Control, START, nanos};
 use world::{Direction, FaultKind, Kind};
 
-/// The bound of the random number that says how far an interrupted broadcast gets. It only has to
-/// be much larger than any number of sends.
+/// The upper bound of the random number that selects after how many sends a broadcast is
+/// interrupted. It only has to be much larger than any number of sends.
 const INTERRUPTION_RANGE: u64 = 1 << 16;
 
-/// Some nodes, to which a decision applies for a limited time.
+/// A set of nodes to which a decision applies until the time `until`.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Selection {
     /// A bit for each node.
@@ -52,7 +52,7 @@ pub(super) struct Faults {
     left: u16,
     /// The nodes that may be lost permanently.
     losable: Vec<NodeId>,
-    /// How many more of them may be lost.
+    /// How many more of the `losable` nodes may be lost.
     losses_left: u16,
     outage: Option<Outage>,
     /// The types of broadcasts so far, in order of first appearance.
@@ -206,7 +206,7 @@ impl Scheduler {
             return;
         }
 
-        // The next sender is unknown, so each candidate gets its fault ready.
+        // The next broadcast's sender is unknown, so prepare a fault for each candidate.
         let down = Duration::from_nanos(self.times.trouble / self.pick(&odds::DOWNTIME_DIVISORS));
         let kinds = if is_permanent {
             self.faults.losses_left -= 1;
@@ -244,7 +244,7 @@ impl Scheduler {
         if self.messages.awaits(node) {
             restart = restart.times(odds::AWAITED_RESTART_FACTOR);
         }
-        // The node has told others about a write that it can still lose.
+        // The node has sent a message or an answer, although it has unsynced writes.
         let is_exposed = (sends > 0 || answers) && self.times.sync == 0 && run.is_dirty(node);
         if is_exposed {
             restart = restart.times(odds::EXPOSED_RESTART_FACTOR);
@@ -382,7 +382,7 @@ impl Scheduler {
         let crash = Kind::Crash { node, down };
         let reboot = Kind::Reboot { node, down };
 
-        // Only a loss of power discards unsynced writes, so it comes first if there are any.
+        // Only a power loss or a reboot discards unsynced writes, so prefer those if there are any.
         let kinds = match (self.faults.prefers_reboots, run.is_dirty(node)) {
             (true, true) => [reboot, power_loss, restart, crash],
             (true, false) => [reboot, restart, power_loss, crash],

@@ -4,6 +4,10 @@
 //! The values were tuned on the mutants, with `ci/check search tuning`; none follows from theory.
 //! Each comment says what its value trades off. A *hop* is a little more than one message latency
 //! plus one sync, and the *fault period* is `Shape::trouble`.
+//!
+//! The [parent module](super) defines *notable steps*, *moves* and *idle*, and `messages` defines
+//! *held* messages, *releases* and *originals*. An *outage* makes a node unavailable, and
+//! *visitors* are calls to a node that has just been isolated. A *probe* is a call after the heal.
 
 use node::Rng;
 
@@ -51,8 +55,8 @@ pub(super) const ALWAYS: Odds = Odds::of(1, 1);
 
 // The pace of moves.
 
-/// What a hop adds to the latency and the sync, in nanoseconds. It keeps a hop above zero, and lets
-/// the slowest message arrive within one.
+/// The time that a hop adds to the latency and the sync, in nanoseconds. It keeps a hop above zero,
+/// and lets the slowest message arrive within one hop.
 pub(super) const HOP_MARGIN: u64 = 10_000;
 /// The cluster is idle after this many hops without a notable step. That is one round trip, so a
 /// request that awaits its reply does not look idle.
@@ -83,105 +87,121 @@ pub(super) const FIRST_LEADER_DIVISOR: u64 = 4;
 
 // The weights of moves.
 
-/// A style's weights are multiplied by this, so that the rules below can go under a weight of 1.
+/// The factor applied to a style's weights, so that the rules below can express fractions of 1.
 pub(super) const WEIGHT_SCALE: u64 = 16;
-/// Is added to the weight of waiting if no call can start, because waiting may free a client.
+/// The extra weight of waiting if no call can start, because waiting may free a client.
 pub(super) const WAIT_WITHOUT_CALLS: u64 = 4;
-/// The most weight of a second wait in a row. It is small but not zero: a long timeout needs two.
+/// The maximum weight of a second wait in a row. It is small but not zero, because a long timeout
+/// needs two waits.
 pub(super) const MAX_REPEATED_WAIT: u64 = 2;
 /// Divides the weight of waiting if nothing is in progress, since few timers matter then.
 pub(super) const CALM_WAIT_DIVISOR: u64 = 4;
 /// Divides the weight of a release until a call has overtaken a held message. An earlier release
 /// would only be a harmless delay.
 pub(super) const EARLY_RELEASE_DIVISOR: u64 = 4;
-/// Multiplies that weight afterwards, when the message is stale.
+/// Multiplies the weight of a release once a call has overtaken a held message, which is then
+/// stale.
 pub(super) const OVERTAKEN_RELEASE_FACTOR: u64 = 3;
-/// The most weight of changing an outage when no fault is left. That move can then only end one.
+/// The maximum weight of `Move::Outage` when no fault is left, so that it can only end an outage.
 pub(super) const MAX_OUTAGE_WITHOUT_FAULTS: u64 = 4;
 
 // Calls.
 
-/// A notable step starts another call at once, which then overlaps the work in progress. A call
-/// causes many such steps, so higher odds would spend all calls in one burst.
+/// The odds that a notable step starts another call at once, overlapping the work in progress. A
+/// call causes many such steps, so higher odds would spend all calls in one burst.
 pub(super) const CALL_DURING_BURST: Odds = Odds::of(3, 64);
-/// A call goes to the node that had the last fault, whose state is the likeliest to be stale. The
-/// other calls are needed to make it so.
+/// The odds that a call goes to the node that had the last fault, whose state is the likeliest to
+/// be stale. Calls to the other nodes are needed to make that state stale.
 pub(super) const CALL_FOCUS: Odds = THREE_IN_8;
-/// Each of a style's visitors calls a node that has just been isolated. One sometimes does not, so
-/// that their number varies between the outages of a run.
+/// The odds that each of a style's visitors is actually sent. They are below 1, so that the number
+/// of visitors varies between the outages of a run.
 pub(super) const VISIT: Odds = SEVEN_IN_8;
-/// The number of calls reserved for after the heal, to observe the final state. Each is one fewer
-/// that can meet a fault.
+/// The number of calls reserved for after the heal, to observe the final state. Each one leaves one
+/// call fewer that can overlap a fault.
 pub(super) const PROBES: usize = 2;
 
 // Messages.
 
-/// A node that has just taken a notable step gets its held messages, in the middle of its work.
-/// Higher odds would release most messages before they are stale.
+/// The odds that a node gets its held messages right after a notable step, in the middle of its
+/// work. Higher odds would release most messages before they are stale.
 pub(super) const RELEASE_DURING_BURST: Odds = ONE_IN_32;
-/// A release prefers an original to a duplicate. Duplicates can be far more numerous, and only an
-/// original lets a stalled call continue.
+/// The odds that a release prefers an original to a duplicate. Duplicates can be far more numerous,
+/// and only an original lets a stalled call continue.
 pub(super) const RELEASE_ORIGINAL: Odds = FIVE_IN_8;
-/// A release prefers a message to the node that had the last fault, which may have forgotten it.
+/// The odds that a release prefers a message to the node that had the last fault. That node may
+/// have lost the state to which the message refers.
 pub(super) const RELEASE_TO_FOCUS: Odds = THREE_IN_8;
-/// The end of an outage delivers the messages that it has held. Otherwise they grow staler.
+/// The odds that the end of an outage delivers the messages that it has held. Otherwise they stay
+/// held and grow staler.
 pub(super) const RELEASE_AFTER_OUTAGE: Odds = HALF;
-/// A message is echoed only after this many hops, so that it belongs to an earlier round trip.
+/// The minimum age, in hops, of a held message that `Scheduler::echo` delivers ahead of a new one.
+/// The held message then belongs to an earlier round trip.
 pub(super) const MIN_ECHO_HOPS: u64 = 2;
 /// No duplicate is made while this many messages are held. More would dilute the releases.
 pub(super) const MAX_HELD: usize = 48;
 
 // Restarts.
 
-/// In one of this many runs, restarts are reboots. The others must keep the monotonic clock, since
-/// a reset also hides bugs: a stored deadline that has passed then lies in the future again.
+/// In one of this many runs, restarts are reboots, which reset the monotonic clock. The other runs
+/// must keep the clock, because a reset can also hide bugs: a stored deadline that has passed lies
+/// in the future again.
 pub(super) const REBOOTS_ONE_IN: u64 = 4;
 /// Multiplies the odds of a restart after a write if a message to the node is held. Its next
 /// incarnation then gets that message.
 pub(super) const AWAITED_RESTART_FACTOR: u64 = 2;
-/// Multiplies them if the node has told others about a write that it can still lose. Such steps are
-/// rare, and a restart there is very likely to break a promise.
+/// Multiplies the odds of a restart after a write if the node has sent a message or an answer while
+/// that write is unsynced. Such steps are rare, and a restart there is very likely to break a
+/// promise.
 pub(super) const EXPOSED_RESTART_FACTOR: u64 = 8;
-/// The hops within which a broadcast's receiver must act to be restarted for it. A later step
-/// probably has another cause.
+/// A broadcast's receiver is restarted only if it acts within this many hops. A later step is
+/// probably not a reaction to the broadcast.
 pub(super) const RECEIVER_RESTART_HOPS: u64 = 2;
-/// A restart of an idle cluster prefers a node with unsynced writes, which has something to lose.
+/// The odds that a restart in an idle cluster picks a node with unsynced writes, if there is one.
 pub(super) const RESTART_DIRTY: Odds = HALF;
-/// Otherwise it prefers the receiver of a held message. The remaining restarts hit other nodes.
+/// The odds that a restart picks the receiver of a held message, if [`RESTART_DIRTY`] has not
+/// picked a node. The remaining restarts use `Scheduler::pick_victim`.
 pub(super) const RESTART_AWAITED: Odds = HALF;
-/// The move after a restart tests that node, before the protocol can repair what it has lost.
+/// The odds that the move after a restart targets the restarted node, before the protocol can
+/// repair what the node has lost.
 pub(super) const FOLLOW_RESTART: Odds = FIVE_IN_8;
-/// That move delivers old messages, if the node has any. Otherwise it is a call.
+/// The odds that a move that targets a restarted node delivers its held messages, if it has any.
+/// Otherwise the move is a call.
 pub(super) const FOLLOW_WITH_MESSAGES: Odds = FIVE_IN_8;
-/// It delivers those of only one origin, so that they cannot correct each other.
+/// The odds that a restarted node gets only the held messages of one origin, such as one call, so
+/// that other messages cannot correct them.
 pub(super) const FOLLOW_ONE_ORIGIN: Odds = HALF;
 /// A node that crashes in a broadcast is down for the fault period divided by one of these. So the
-/// others sometimes must finish without it, and sometimes meet it again.
+/// other nodes sometimes must finish without it, and sometimes see it return.
 pub(super) const DOWNTIME_DIVISORS: [u64; 3] = [1, 4, 16];
 
 // Outages.
 
-/// Replaces a style's odds of a late fault for a leader that is hit as it takes over. That outage
-/// is meant to come before its first messages arrive.
+/// The odds that a leader's outage is delayed, if it is planned for the moment of the takeover.
+/// They replace `Style::late`, because such an outage is meant to start before the leader's first
+/// messages arrive.
 pub(super) const LATE_AT_TAKEOVER: Odds = ONE_IN_8;
-/// A late fault comes just when the step's messages have arrived, and before any reply has.
+/// The odds that a delayed fault comes right after the messages of the step that triggered it have
+/// arrived, and before any reply has.
 pub(super) const LATE_BY_ONE_MESSAGE: Odds = HALF;
-/// Otherwise it comes at a random time within this many hops, which covers the replies too.
+/// Any other delayed fault comes at a random time within this many hops, which covers the replies.
 pub(super) const MAX_LATE_HOPS: u64 = 2;
-/// The most steps of a leader whose outage does not start at its style's usual moment. That lets it
-/// begin some work, but rarely finish much.
+/// The maximum number of steps that a leader takes before its outage, if the outage does not start
+/// at the style's usual moment. The leader can begin some work in that time, but rarely finish
+/// much.
 pub(super) const MAX_UNUSUAL_TERM: u64 = 6;
-/// In one of this many outages only outgoing messages are blocked, and in another only incoming
-/// ones. Most block both, which is the surest way to cause a failover.
+/// One in this many outages blocks only outgoing messages. Until there is a leader, as many block
+/// only incoming ones. The rest block both, which is the surest way to cause a failover.
 pub(super) const ONE_WAY_ONE_IN: u64 = 8;
 /// An outage without a failover ends after 1/n of the fault period, to leave time for others.
 pub(super) const OUTAGE_DIVISOR: u64 = 4;
-/// The same if a wait has passed in silence, which makes a failover less likely.
+/// Replaces [`OUTAGE_DIVISOR`] after a wait without a notable step, which makes a failover less
+/// likely.
 pub(super) const QUIET_OUTAGE_DIVISOR: u64 = 8;
-/// An outage ends because a call has stayed open through a silent wait. The odds are low, because a
-/// longer timeout may still be running.
+/// The odds that an outage ends because a call has stayed open through a wait without a notable
+/// step. They are low, because a longer timeout may still be running.
 pub(super) const END_BLOCKING_OUTAGE: Odds = ONE_IN_4;
-/// The move that changes an outage only ends it, so that a run also has healthy periods.
+/// The odds that `Move::Outage` ends the current outage without starting another, so that a run
+/// also has healthy periods.
 pub(super) const END_OUTAGE: Odds = THREE_IN_8;
 
 // After the heal.

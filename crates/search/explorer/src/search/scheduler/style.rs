@@ -52,13 +52,13 @@ pub(super) enum Omit {
 /// The moment at which a new leader's outage starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Term {
-    /// As it takes over.
+    /// As soon as the node becomes leader.
     Start,
     /// Once the cluster is idle.
     Idle,
-    /// When it has answered a call.
+    /// When the leader has answered a call.
     Answer,
-    /// After this many more of its steps.
+    /// After this many more of the leader's notable steps.
     Steps(u64),
 }
 
@@ -87,9 +87,9 @@ pub(super) enum Outages {
 /// How an outage makes a node unavailable.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Method {
-    /// Its messages to and from other nodes are held back.
+    /// The node's messages to and from other nodes are held back.
     Hold,
-    /// It is partitioned off, together with some clients.
+    /// The node is partitioned off, together with some clients.
     Partition,
     Crash,
     Pause,
@@ -313,7 +313,7 @@ impl Style {
             nth: choices.pick(&[0, 1, 1, 1, 1, 1, 2]),
             writes: choices.pick(&[false, true, true, true, true]),
             usual: choices.pick(&[Term::Start, Term::Start, Term::Start, Term::Idle]),
-            // Such bugs need several short terms in a row.
+            // The bugs that this theme targets need several short terms in a row.
             steady: choices.pick(&[FIVE_IN_8, SEVEN_IN_8]),
         };
 
@@ -397,8 +397,9 @@ fn unreliable(affected: Odds, severity: Odds, choices: &mut SeededChoices) -> Om
     }
 }
 
-/// Returns the option that a random number selects, if each takes as many numbers as its weight.
-/// Returns `None` if the number is not below the sum of the weights.
+/// Returns the option that a random number selects. Each option covers as many numbers as its
+/// weight: with weights 3 and 1, the numbers 0 to 2 select the first, and 3 the second. Returns
+/// `None` if the number is not below the sum of the weights.
 pub(super) fn weighted<T: Copy>(options: &[(T, u64)], mut number: u64) -> Option<T> {
     for &(option, weight) in options {
         if number < weight {
