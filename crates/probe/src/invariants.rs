@@ -1,8 +1,8 @@
 //! Invariants that span machines and restarts, which no process can check by itself.
 //!
-//! Each call makes a *claim*, and Tribunal compares it with the earlier ones of the run. A closure
-//! passes its claims to a handler. A program writes them to its file of assertions, in the format
-//! that programs in other languages use too.
+//! Each call makes a *claim*, and Tribunal compares it with the earlier claims of the run. An
+//! in-process node passes its claims to a handler. A separate program writes them to its file of
+//! assertions, in the format that programs in other languages use too.
 
 use std::fmt::{Debug, Write as _};
 use std::io::Write as _;
@@ -11,13 +11,15 @@ use std::sync::OnceLock;
 
 /// The variable that names the file of assertions.
 const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
-/// Its value under a `tribunal.toml`. Any other file has a reader that does not know our records.
+/// The value of `FILE_VARIABLE` under a `tribunal.toml`. Claims are written to no other file,
+/// because its reader would not know Tribunal's records.
 const FILE: &str = "/dev/tribunal/sdk.jsonl";
 
 type Handler = fn(&Claim<'_>);
 
-/// Where claims go. Outside a test, that is nowhere.
+/// The handler that the harness has installed in this process, if any.
 static HANDLER: OnceLock<Handler> = OnceLock::new();
+/// Whether `FILE_VARIABLE` names `FILE`, cached at the first claim.
 static HAS_FILE: OnceLock<bool> = OnceLock::new();
 
 /// Checks that all machines have one value for each key, for the whole run.

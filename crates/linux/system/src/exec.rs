@@ -60,8 +60,8 @@ pub(crate) fn run(name: &str, system: &System, exec: &Exec) -> Result<i32, Error
     exit_code(verdict, result.get())
 }
 
-/// Returns the user's command, or else a shell. On a terminal that is interactive, without job
-/// control.
+/// Returns the user's command, or `sh` if there is none. On a terminal, the shell is interactive
+/// and has no job control.
 fn command_words(exec: &Exec) -> Vec<String> {
     match &exec.command[..] {
         [] if io::stdin().is_terminal() => ["sh", "-i", "+m"].map(String::from).into(),
@@ -72,8 +72,8 @@ fn command_words(exec: &Exec) -> Vec<String> {
 
 /// Combines the run's verdict with the command's result, if the run has got that far.
 ///
-/// A violation is no error here, because it is usually the reason for inspecting the case. An
-/// unknown verdict is one, even if the command has ended: the run itself cannot be trusted.
+/// A violation is not an error here, because it is usually the reason for inspecting the case. An
+/// unknown verdict is an error even if the command has ended, because the run cannot be trusted.
 fn exit_code(verdict: Verdict, result: Option<&io::Result<ExitStatus>>) -> Result<i32, Error> {
     match (verdict, result) {
         (_, Some(Err(error))) if error.kind() == ErrorKind::NotFound => {

@@ -1,7 +1,8 @@
 //! The history of a run, as JSON lines for the checkers.
 //!
-//! A checker sees only that text, and answers with numbers of lines. This module turns those back
-//! into times and calls, for the evidence of a pass and the story of a failure.
+//! A checker sees only that text, and refers to operations by line number. This module maps line
+//! numbers back to times and calls. Those serve as the evidence for a pass, and in the *story*, the
+//! report's account of a failure.
 
 mod related;
 
@@ -21,7 +22,7 @@ pub(crate) struct History {
     pub(crate) entries: Vec<Entry>,
     /// The number of processes that each client has had.
     processes: BTreeMap<u16, u32>,
-    /// The number of entries before the requests that only decide recovery.
+    /// The number of entries when the recovery phase began to add requests, or `None` before that.
     sealed: Option<usize>,
 }
 
@@ -32,11 +33,11 @@ pub(crate) struct Entry {
     pub(crate) fields: Value,
     pub(crate) at: Duration,
     pub(crate) by: Role,
-    /// Its column: that of a client, or one of the body's.
+    /// The number of its client. The setup, the script and `final` are numbered after the clients.
     pub(crate) client: u16,
     /// The id of its operation's call.
     pub(crate) call: u32,
-    /// Where it comes from, for an error.
+    /// The command and the line that produced the entry, for error messages.
     pub(crate) source: String,
 }
 
@@ -48,7 +49,7 @@ impl History {
         100 * (*count - 1) + u32::from(client)
     }
 
-    /// Returns the checker's verdict, and reports what it has seen.
+    /// Returns the checker's verdict, and records as evidence which operations were checked.
     pub(crate) async fn judge(&self, driver: &Driver, check: &Check) -> Verdict {
         let judgement = self.check(driver, check).await;
         let evidence = driver.evidence();
@@ -105,7 +106,7 @@ impl History {
         self.entries.last().is_some_and(|entry| entry.fields["type"] == "ok")
     }
 
-    /// Records that later entries only decide recovery.
+    /// Marks the end of the checked history. Later entries serve only the check of recovery.
     pub(crate) fn seal(&mut self) {
         self.sealed = Some(self.entries.len());
     }

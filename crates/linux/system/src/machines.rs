@@ -27,7 +27,7 @@ use toml::Spanned;
 use world::parts::ServiceKind;
 use world::{FaultKind, Faults};
 
-/// The time between two looks at a machine that is starting.
+/// The interval at which a starting machine is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a machine without `ready` gets, unless the file has a `startup_time`.
 const STARTUP_TIME: Duration = Duration::from_secs(1);
@@ -63,13 +63,13 @@ pub(crate) struct Member<'a> {
     number: u16,
     pub(crate) id: NodeId,
     pub(crate) machine: Machine,
-    /// The commands that it has of the workload's template.
+    /// The commands of the workload's Antithesis template that this machine has.
     pub(crate) commands: Vec<String>,
     /// The latest incarnation that was ready, or 0.
     ready: Cell<u32>,
-    /// Whether its container has a port or a health check, which stands for `ready`.
+    /// Whether its container has a port or a health check, which is used in place of `ready`.
     has_health: Cell<bool>,
-    /// When its dependencies have let it start.
+    /// The time of its first start, or `None` while it waits for its dependencies.
     started: Cell<Option<Duration>>,
     /// How long its first start has taken.
     pub(crate) startup: Cell<Duration>,
@@ -149,8 +149,8 @@ impl<'a> Machines<'a> {
         join_all(self.members.iter().map(|member| self.await_ready(member))).await;
     }
 
-    /// Waits until all machines are ready again, apart from those that keep exiting. The check of
-    /// recovery judges those, if the case has one.
+    /// Waits until all machines are ready again. If the case checks recovery, machines that keep
+    /// exiting are skipped, because that check judges them.
     pub(crate) async fn await_all_running(&self) {
         let is_awaited = |member: &&Member<'_>| {
             !self.driver.recovery().is_enabled() || !self.driver.machines().keeps_exiting(member.id)
@@ -186,8 +186,8 @@ impl<'a> Machines<'a> {
         identify(command, self.driver, member.id, member.number)
     }
 
-    /// Prepares each machine after those that it needs. No machine runs meanwhile, because cases
-    /// would lack whatever a setup did to it.
+    /// Prepares each machine after its dependencies. No other machine runs meanwhile, because any
+    /// change that a setup made to one would be missing from the cases.
     async fn prepare_each(&self) {
         let mut waiting = Vec::from_iter(&self.members);
         while let Some(next) =
@@ -269,7 +269,8 @@ impl<'a> Machines<'a> {
         }
     }
 
-    /// Like [`await_ready`](Self::await_ready), but a machine without `ready` always gets its time.
+    /// Like [`await_ready`](Self::await_ready), but a machine with no sign of readiness gets its
+    /// `startup_time` after every start, and not only after the first.
     pub(crate) async fn await_start(&self, member: &Member<'_>) {
         while member.group.table.ready.is_none()
             && !member.has_health.get()
@@ -329,8 +330,9 @@ impl<'a> Machines<'a> {
         self.driver.readiness().note_ready(*id);
     }
 
-    /// Waits for the sign that a machine is ready. A process prints its `output` only once, so that
-    /// is awaited only from a new process, which has not been ready before.
+    /// Waits for the sign that a machine is ready. `is_new_process` says that the current process
+    /// has not been ready yet. Only then is `ready.output` awaited, because a process prints it
+    /// once.
     async fn probe(&self, member: &Member<'_>, is_new_process: bool) {
         let Member { id, machine, group, .. } = member;
         let incarnation = || self.driver.machines().incarnation(*id);
@@ -356,10 +358,10 @@ impl<'a> Machines<'a> {
             Some(Ready::Output { output }) if is_new_process => {
                 self.driver.readiness().await_ready_line(*id, output).await;
             }
-            // Without any sign, only the first start gets a fixed time.
+            // A machine with no sign of readiness gets `startup_time`, on its first start only.
             None if !member.has_been_ready() && !member.has_health.get() => {
                 sleep(self.startup_time()).await;
-                // An early crash has taken a part of that time.
+                // An early crash restarted the machine during that wait, so wait again.
                 if incarnation() > 1 && self.driver.faults().has_crashed_early() {
                     sleep(self.startup_time()).await;
                 }
@@ -426,7 +428,7 @@ impl<'a> Member<'a> {
         self.ready.get() > 0
     }
 
-    /// Records that its program has run to its end. Its first incarnation then counts as ready.
+    /// Records that the machine's program has finished. Its first incarnation then counts as ready.
     fn note_finished(&self) {
         self.ready.set(1);
     }
@@ -474,7 +476,7 @@ pub(crate) fn with_variables(
     shell::with_variables(command, system, &group.table.env, &project, passed)
 }
 
-/// Tells a command the name of its machine, that machine's position in its group, and the group.
+/// Sets a command's variables for its machine's name, its index in its group, and the members.
 pub(crate) fn identify(
     mut command: Command,
     driver: &Driver,

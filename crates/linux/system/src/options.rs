@@ -72,7 +72,8 @@ fn set_secrets(options: &mut Options, system: &System) {
     options.hosts = leak_list(machines.keys().chain(aliases).map(Spanned::get_ref));
 }
 
-/// Sets what makes the calls, and whether those are swept.
+/// Sets the kind of clients, and whether their calls get a *sweep*: a fault or a delay at each
+/// step.
 fn set_clients(options: &mut Options, system: &System) {
     let unswept = system.groups().filter(|group| group.table.sweep_disk == Some(false));
     options.unswept_disks = leak_list(unswept.map(|group| group.host()));

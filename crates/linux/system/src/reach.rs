@@ -31,9 +31,9 @@ const EARLY_CRASH: Faults = Faults::of_service(&[ServiceKind::EarlyCrash]);
 
 /// Returns a line for each gap. `listed` are the kinds of the whole test.
 pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<String> {
-    // The shared kinds hit packets or calls instead of machines, and an upgrade applies only where
-    // there is a new version, as a loss of data does only with `may_lose`. So no machine is said
-    // to miss those, or a replacement.
+    // Leave out the kinds that no machine is expected to get. The shared kinds hit packets or calls
+    // instead of machines. Upgrades, replacements and losses of data apply only where the file
+    // declares them, as with `upgrade` or `may_lose`.
     let declared = DESTRUCTIVE.with(ServiceKind::Upgrade).with(ServiceKind::Replace);
     let listed = listed.without(SHARED_KINDS.and(declared));
 
@@ -48,7 +48,8 @@ pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<St
         }
     }
 
-    // A disk fault hits one machine's disk, and a volume with several writers is on none.
+    // A disk fault hits one machine's disk, and a volume with several writers is not on any of
+    // those disks.
     let disk_faults = service.faults.only(DISK);
     if !disk_faults.is_empty() {
         for (volume, writers) in &system.composed.diskless {
@@ -114,7 +115,7 @@ fn of_machine(group: Group<'_>, listed: Faults, service: &Service) -> Option<Str
     }
 
     // A task is a service that finishes by itself without being declared a job, such as one that
-    // creates a bucket. A list of faults is not enough to interrupt it.
+    // creates a bucket. Listing faults does not interrupt it: it must also be declared a job.
     let table = table_name(name);
     let is_task = service.is_spared(group.host()) && group.managed.rules.may_finish;
     if is_task && group.table.faults.is_none() && !group.is_job() {

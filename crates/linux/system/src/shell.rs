@@ -22,15 +22,15 @@ pub(crate) const RESERVED: [(&str, &str); 2] = [
     ("ANTITHESIS_OUTPUT_DIR", assertions::DIRECTORY),
 ];
 
-/// Returns the directory of the file. Call this first outside a simulation.
+/// Returns the directory of the `tribunal.toml`. The first call must be outside a simulation.
 pub(crate) fn project() -> &'static Path {
     static DIRECTORY: LazyLock<PathBuf> =
         LazyLock::new(|| std::env::current_dir().unwrap_or_default());
     &DIRECTORY
 }
 
-/// Returns the directory that a value of `root` names, unless that is no ancestor of the file's
-/// directory, or is `/`.
+/// Resolves a value of `root`, such as `../..`. Returns `None` unless the value consists only of
+/// `..` and names a directory other than `/`.
 pub(crate) fn root(value: &str) -> Option<&'static Path> {
     let levels = value.trim_end_matches('/').split('/');
     let ancestor = project().ancestors().nth(levels.clone().count())?;

@@ -18,7 +18,7 @@ use crate::reader::find;
 use history::Intent;
 use httparse::{EMPTY_HEADER, ParserConfig, Status};
 
-/// The longest head that is waited for.
+/// The longest head that is buffered, in bytes. Anything longer is taken for another protocol.
 const MAX_HEAD: usize = 64 << 10;
 /// The most headers of a response. A request may have any number.
 const MAX_HEADERS: usize = 256;
@@ -41,11 +41,11 @@ pub struct Frame {
     head: String,
     /// Its body, without the sizes of its chunks.
     body: Vec<u8>,
-    /// The number of its bytes.
+    /// The length of the whole message on the wire, in bytes.
     pub len: usize,
     /// Its status, or 0 for a request.
     pub status: u16,
-    /// Whether only the end of the connection ends its body.
+    /// Whether the body has no declared length, and so ends only when the connection closes.
     pub is_unframed: bool,
 }
 

@@ -138,7 +138,7 @@ struct Half {
     reset: Option<String>,
 }
 
-/// A server's notice that it ignores all streams after one.
+/// A `GOAWAY` frame: the server's notice that it ignores all streams after `last_stream`.
 struct GoAway {
     bytes: Range<usize>,
     last_stream: u64,

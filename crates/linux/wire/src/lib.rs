@@ -73,7 +73,7 @@ pub struct Exchange {
 pub enum Stream {
     /// The server has sent no message.
     Silent,
-    /// It has sent at least a part of one.
+    /// The server has sent at least a part of a message.
     Answering,
 }
 

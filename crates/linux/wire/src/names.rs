@@ -2,18 +2,20 @@
 //! headers and fields in a journey.
 //!
 //! Some words are *ambiguous*. The variable `STRIPE_KEY` is a secret, but in a message `key=a` or
-//! `token=7` is usually an idempotency key or a fencing token, which a trace must show. So each
-//! of the three has its own rule, and all of them include [`is_credential`].
+//! `token=7` is usually an idempotency key or a fencing token, which a trace must show. So
+//! variables, messages and journeys each have their own rule, and all three include
+//! [`is_credential`].
 
 /// Words that name a credential anywhere in a name.
 const PARTS: [&str; 6] = ["PASSW", "PASSPHRASE", "SECRET", "CREDENTIAL", "_PASS_", "PWD"];
-/// Words that do so only at its end, so that `passenger` does not count.
+/// Words that name a credential only at the end of a name, so that `passenger` does not count.
 const ENDS: [&str; 2] = ["PASS", "_PW"];
 /// The ambiguous words that count anywhere in a name.
 const AMBIGUOUS_PARTS: [&str; 2] = ["TOKEN", "KEY_"];
-/// Those that count at its end: `MAIL_KEY` is a secret, but `KEYCLOAK_URL` is not.
+/// The ambiguous words that count at the end of a name: `MAIL_KEY` is a secret, but `KEYCLOAK_URL`
+/// is not.
 const AMBIGUOUS_ENDS: [&str; 5] = ["KEY", "KEYS", "SALT", "AUTH", "PEPPER"];
-/// Words that remove the doubt before `KEY` or `TOKEN`, as in `api-key` and `accessToken`.
+/// Words that make a following `KEY` or `TOKEN` a credential, as in `api-key` and `accessToken`.
 const QUALIFIERS: [&str; 7] = ["API", "ACCESS", "ACCOUNT", "AUTH", "PRIVATE", "REFRESH", "SIGNING"];
 /// Endings that count in a journey, where they belong to a login. A name's separators are ignored.
 const HTTP_ENDS: [&str; 10] = [

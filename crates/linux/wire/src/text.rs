@@ -9,9 +9,11 @@ use std::ops::Range;
 
 pub(super) use history::clip::clip;
 
-/// The widths of a request, a reply and one value in a story.
+/// The most characters that a report shows of a request.
 pub(super) const MAX_REQUEST: usize = 200;
+/// The most characters that a report shows of a reply.
 pub(super) const MAX_REPLY: usize = 90;
+/// The most characters that a report shows of one value.
 pub(super) const MAX_VALUE: usize = 48;
 
 /// MySQL's keywords before a password.

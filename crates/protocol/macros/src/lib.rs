@@ -113,12 +113,14 @@ const LISTS: [&str; 3] = ["marks", "allow_unchecked", "unsimulated"];
 const SWITCHES: [&str; 3] = ["allow_caught_panics", "io_errors", "name_server"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
 
+/// The parsed options of `#[tribunal::test]`.
 struct Arguments {
     seeds: u64,
     calls: u16,
     deadline_s: u64,
     faults: Option<LitStr>,
     features: String,
+    /// Whether `expected` says that the test must find a failure.
     violated: bool,
     shrink: bool,
     /// Whether `disk` or `posix = true` has been given.
@@ -324,7 +326,8 @@ fn ordinary_test(
     let name = &sig.ident;
     let platform = ignore_if_unsupported(function);
 
-    // A test that never runs, or is meant to fail, has always compiled with any list.
+    // Tests with `#[ignore]` or `#[should_panic]` compile with any list of faults, for
+    // compatibility.
     let mut paths = attrs.iter().map(Attribute::path);
     let is_exempt = paths.any(|path| path.is_ident("ignore") || path.is_ident("should_panic"));
     let check = asked.faults.as_ref().filter(|_| !is_exempt).map(faults::check);

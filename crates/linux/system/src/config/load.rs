@@ -97,8 +97,8 @@ fn pass_variables(system: &mut System) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// Turns a job's faults into `early_crash`. A job ends before the other faults begin, so that is
-/// the only way in which it can be stopped.
+/// Replaces a job's list of faults by `early_crash`. A job ends before the other faults begin, so
+/// no other kind can stop it.
 fn limit_jobs(file: &mut File) -> Result<(), Mistake> {
     for (name, table) in file.machines.iter_mut().filter(|(_, table)| table.is_job()) {
         let Some(kinds) = table.faults.filter(|kinds| !kinds.is_empty()) else { continue };

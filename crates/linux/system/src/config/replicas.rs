@@ -9,7 +9,7 @@ use serde::Deserialize;
 /// The names that a report already has for other operations.
 const RESERVED: [&str; 7] = ["add", "digest", "join", "leave", "read", "txn", "write"];
 
-/// The value of `success`: the texts of which a successful update prints at least one.
+/// The value of `success`: a list of texts. An update has succeeded if it prints one of them.
 #[derive(Deserialize)]
 #[serde(try_from = "toml::Value")]
 pub(crate) struct Success(pub(crate) Vec<String>);
@@ -20,6 +20,7 @@ impl TryFrom<toml::Value> for Success {
     fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
         let texts = match value {
             toml::Value::String(text) => vec![text],
+            // A value of the wrong type becomes an empty list, which is refused below.
             list => list.try_into().unwrap_or_default(),
         };
 
@@ -34,7 +35,8 @@ impl TryFrom<toml::Value> for Success {
     }
 }
 
-/// Checks those keys, and gives the commands that replace a client their checker.
+/// Checks the keys of a replicated system, and chooses the checker for a workload that has `write`,
+/// `add` or transactions in place of a client program.
 pub(super) fn apply(file: &mut File) -> Result<(), Mistake> {
     for group in file.machines.values() {
         if let Some(count) = &group.may_lose
@@ -108,7 +110,8 @@ fn check_operations(file: &File) -> Result<(), Mistake> {
     }
 }
 
-/// Checks that the commands which replace a client program are complete, and have no competitor.
+/// Checks that `write`, `add`, `read` and transactions are used in a valid combination, and not
+/// together with another source of operations, such as `run`.
 fn check_commands(workload: &Workload) -> Result<(), Mistake> {
     if let Some(add) = &workload.add
         && workload.write.is_some()

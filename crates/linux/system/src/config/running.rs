@@ -1,8 +1,8 @@
 //! The few facts about a system that change while it runs.
 //!
-//! A process has only one run, or forks that share their values of `[vary]`. The facts are atomics,
-//! because the thread that prints the progress reads them from outside the simulation, and must not
-//! share a lock with it.
+//! A process has only one run, or several forked runs with the same values of `[vary]`, so one copy
+//! of this state is enough. The values are atomics, because the thread that prints the progress
+//! reads them from outside the simulation, and must not share a lock with it.
 
 use super::file::File;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Returns the state before the run, in which each variable has its usual value.
+    /// Returns the initial state: no machine is ready, and each variable has its first value.
     pub(super) fn new(file: &File) -> Self {
         let groups = file.machines.keys().map(|name| name.get_ref().clone());
         let variables = file.vary.keys().map(|name| name.get_ref().clone());

@@ -13,9 +13,9 @@ use toml::Spanned;
 
 /// A loaded `tribunal.toml`.
 pub(crate) struct System {
-    /// The keys. Loading adds those that are implied, such as a table for each Compose service.
+    /// The file's keys, with those that loading adds, such as a table for each Compose service.
     pub(crate) file: File,
-    /// The text from which they were parsed.
+    /// The text of the `tribunal.toml`.
     pub(crate) text: String,
     /// The shell's variables that `pass_env` names.
     pub(crate) passed: BTreeMap<String, String>,
@@ -53,7 +53,7 @@ pub(crate) struct Group<'a> {
 pub(crate) enum Restarts<'a> {
     Never,
     Always,
-    /// Those with a status other than 0.
+    /// Restarts after an exit with a status other than 0.
     OnFailure,
     OnStatuses(&'a [u8]),
 }

@@ -9,10 +9,10 @@ use toml::Spanned;
 
 /// The variable in a statement that stands for its list's number.
 pub(crate) const KEY: &str = "TRIBUNAL_KEY";
-/// The one that stands for the number to append.
+/// The variable in a statement that stands for the number to append.
 pub(crate) const VALUE: &str = "TRIBUNAL_VALUE";
 
-/// The keys of that table.
+/// The keys of `[workload.transactions]`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "the table [workload.transactions]")]
 pub(crate) struct Transactions {
@@ -20,9 +20,11 @@ pub(crate) struct Transactions {
     pub(crate) run: Script,
     /// The level to check, as `tribunal check` names it.
     isolation: Spanned<String>,
-    /// The statements that begin a transaction, append to a list, and print one.
+    /// The statement that begins a transaction. The default is `BEGIN`.
     pub(crate) begin: Option<Spanned<String>>,
+    /// The statement that appends a number to a list.
     pub(crate) append: Spanned<String>,
+    /// The statement that prints a list.
     pub(crate) read: Spanned<String>,
 }
 

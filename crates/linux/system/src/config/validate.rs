@@ -113,7 +113,8 @@ fn check_machines_and_workload(system: &System, workload: &Workload) -> Result<(
     Ok(())
 }
 
-/// Checks a file without machines. It must not pass if a part of it, such as `final`, never runs.
+/// Checks a file without machines, whose `run` is the whole test. Keys that such a test would
+/// ignore, such as `final`, are refused, so that it cannot pass without running them.
 fn check_plain(text: &str, command: &Script) -> Result<(), Mistake> {
     const NEED_MACHINES: [&str; 7] = [
         "available_during",
@@ -260,7 +261,8 @@ fn is_host_name(name: &str) -> bool {
         && name != "localhost"
 }
 
-/// Refuses a cycle of `after`, by removing one group after another that waits for no other.
+/// Refuses a cycle in `after`. Groups with no remaining dependency are removed one by one, as in a
+/// topological sort, and any that are left depend on a cycle.
 fn check_start_order(file: &File) -> Result<(), Mistake> {
     let mut waiting: Vec<_> = file.machines.iter().collect();
     while let Some(&(first, _)) = waiting.first() {
@@ -378,7 +380,7 @@ fn check_script(script: &Script, directory: Directory) -> Result<(), Mistake> {
             return mistake(script, format!("there is no {path} beside this file"));
         }
 
-        // A relative path starts at the machine's disk, although the file is in the project.
+        // The file exists in the project, but the machine would look for it on its own empty disk.
         let is_relative_path = Path::new(word).is_relative() && word.contains(['.', '/']);
         if directory == Directory::Empty && is_relative_path && Path::new(word).is_file() {
             let path = word.trim_start_matches("./");

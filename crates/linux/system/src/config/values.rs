@@ -24,7 +24,8 @@ impl<const MAX: u16> Count<MAX> {
 
 impl<'de, const MAX: u16> Deserialize<'de> for Count<MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Whatever is no `u16` counts as 0, which is out of range.
+        // A value that is not a `u16` becomes 0, so that it gets the same error as one out of
+        // range.
         let number = toml::Value::deserialize(deserializer)?.try_into().unwrap_or(0);
         Self::new(number).map_err(D::Error::custom)
     }

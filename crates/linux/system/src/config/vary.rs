@@ -46,7 +46,8 @@ pub(crate) fn chosen(system: &System) -> impl Iterator<Item = (&String, &String)
     })
 }
 
-/// Refuses a variable that could not vary, although the report would count its values.
+/// Refuses a variable whose values would have no effect, although the report would list them as
+/// tested.
 pub(super) fn check(file: &File) -> Result<(), Mistake> {
     for key in file.vary.keys() {
         let name = key.get_ref().as_str();
@@ -58,7 +59,7 @@ pub(super) fn check(file: &File) -> Result<(), Mistake> {
             return mistake(key, format!("Tribunal sets {name} itself"));
         }
 
-        // A machine's steps run for each value, but a whole system is prepared only once.
+        // With `prepare`, the system is set up only once, so `setup` would see only one value.
         let mut setups = file.machines.values().flat_map(|group| &group.setup);
         let uses_it = |text: &str| shell::references(text).any(|used| used == name);
         if file.prepare
@@ -70,7 +71,7 @@ pub(super) fn check(file: &File) -> Result<(), Mistake> {
             return mistake(setup, why);
         }
 
-        // Only a shell expands a variable, and none sees the values of `env`.
+        // No shell expands the values of `env`, so a reference there would stay literal text.
         let mut variables = file.variables().flatten();
         if let Some((user, _)) = variables.find(|(_, value)| uses_it(value)) {
             return mistake(
@@ -82,7 +83,7 @@ pub(super) fn check(file: &File) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// Returns the warning about a variable of which the prepared disks have only the first value.
+/// Returns the warning that the disks were prepared with only the first value of a variable.
 pub(crate) fn warning(file: &File, name: &str) -> String {
     let remedy = if file.prepare { "remove `prepare`" } else { "list fewer values in [vary]" };
     format!(

@@ -102,7 +102,8 @@ fn mentions_parent_directory(file: &File) -> bool {
     values.chain(commands).any(|text| text.contains("$TRIBUNAL_PROJECT/.."))
 }
 
-/// Returns the variables to which a value of `env` refers in vain, because no shell expands it.
+/// Returns the variables that a value of `env` refers to, but that stay unexpanded: all except
+/// `$TRIBUNAL_PROJECT` and those in `pass_env`.
 fn unexpanded_variables(system: &System) -> BTreeSet<&str> {
     let values = system.file.variables().flat_map(Variables::values);
     let names = values.flat_map(|value| shell::references(value));

@@ -3,10 +3,12 @@
 //! A checker cites the symptom: 12 was added, and the last read lacks it. The cause is often an
 //! operation that the checker has no objection to. So these are *related* to a violation:
 //!
-//! - A *carrier* has the value that was lost, repeated or made up, as its argument or in its
-//!   result. An enqueue that has failed explains a value that nobody should have dequeued.
-//! - An update that overlaps a cited operation, or a carrier that is an update. Of two additions
-//!   that each rewrite a list, the later one overwrites the earlier one.
+//! - A *carrier* is an operation whose argument or result contains the value that was lost,
+//!   repeated or made up. For example, a failed enqueue explains a value that should never have
+//!   been dequeued.
+//! - An update is related if it overlaps a cited operation, or overlaps an update that is a
+//!   carrier. For example, if two concurrent additions each rewrite a list, one overwrites the
+//!   other.
 //!
 //! No verdict depends on these rules, and neither does shrinking.
 
@@ -29,8 +31,9 @@ const VERBS: [&str; 3] = [" was ", " is in ", " appears "];
 /// An invocation with its completion.
 struct Operation<'a> {
     invocation: &'a Entry,
-    /// The lines of both. Without a completion, the operation never ends.
+    /// The line of the invocation.
     start: usize,
+    /// The line of the completion, or `usize::MAX` if there is none.
     end: usize,
     is_update: bool,
     is_cited: bool,
@@ -58,7 +61,7 @@ pub(super) fn calls(entries: &[Entry], judgement: &Judgement) -> Vec<u32> {
     let Some(anomaly) = judgement.verdict.anomaly() else { return Vec::new() };
     let operations = pair_up(entries, judgement, value_of(anomaly));
 
-    // What starts after all cited operations have ended cannot explain them.
+    // An operation that starts after all cited operations have ended cannot explain them.
     let cited = operations.iter().filter(|operation| operation.is_cited);
     let horizon = cited.map(|operation| operation.end).max().unwrap_or(usize::MAX);
     let candidates = Vec::from_iter(operations.iter().filter(|other| other.start < horizon));
@@ -73,8 +76,8 @@ pub(super) fn calls(entries: &[Entry], judgement: &Judgement) -> Vec<u32> {
         }
     }
 
-    // Among equals, the latest are closest to the symptom. The last read that has a lost value
-    // says when it was still there.
+    // Within each relation, prefer the latest operations, which are closest to the symptom. For
+    // example, the last read that contains a lost value shows when the value was still there.
     related.reverse();
     related.sort_by(|(one, _), (other, _)| one.cmp(other));
     related.into_iter().map(|(_, call)| call).take(MAX_RELATED).collect()
@@ -147,7 +150,7 @@ fn value_of(anomaly: &Anomaly) -> Option<&str> {
     Some(value.trim_matches('"'))
 }
 
-/// Returns whether an argument or a result is a value, or a list that has it.
+/// Returns whether an argument or a result equals `value`, or is a list that contains it.
 fn contains(field: &Value, value: &str) -> bool {
     match field {
         Value::Array(elements) => elements.iter().any(|element| contains(element, value)),

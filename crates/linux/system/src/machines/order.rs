@@ -20,11 +20,12 @@ use tokio::time::{sleep, timeout};
 
 /// How often a job with a `restart` of its own is tried.
 const JOB_ATTEMPTS: u32 = 60;
-/// The pause between those attempts.
+/// The pause between two attempts of such a job.
 const JOB_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Machines<'_> {
-    /// Returns what a service needs of another, unless that has to be ready.
+    /// Returns the `depends_on` condition that `member` has on `dependency`. `None` means that the
+    /// dependency must be ready.
     fn condition(&self, member: &Member<'_>, dependency: &Member<'_>) -> Option<Condition> {
         let condition = *member.group.managed.conditions.get(dependency.group_name)?;
         // The cases of earlier releases know no conditions.
@@ -67,7 +68,8 @@ impl Machines<'_> {
         }
     }
 
-    /// Waits until a machine is ready. If a service waits for its health, Docker's times apply.
+    /// Waits until a machine is ready for the first time. If another service depends on it being
+    /// healthy, the intervals and retries of its Docker health check apply.
     pub(super) async fn await_first_start(&self, member: &Member<'_>) {
         let driver = self.driver;
         let dependents = |condition| {
@@ -80,7 +82,8 @@ impl Machines<'_> {
         if member.group.table.ready.is_none()
             && let Some(dependent) = dependents(Condition::Healthy).next()
         {
-            // Its health may need a service that Docker would have started by now.
+            // The health check may need a dependent service that Docker would have started by now,
+            // but that is still waiting here.
             let is_excused =
                 || dependents(Condition::Started).any(|other| other.started.get().is_none());
             match driver.services().monitor_health(member.id, is_excused).await {
@@ -172,10 +175,10 @@ impl Machines<'_> {
         member.machine.restart();
     }
 
-    /// Ends a start that cannot go on. Never returns.
+    /// Ends the run, because the system cannot start. Never returns.
     ///
-    /// In the first run, which has no seed, that is a mistake in the test. In a case it is a
-    /// violation, because the first run has shown that the system can start.
+    /// In the *first run*, which has no seed and no faults, this is a mistake in the test. In a
+    /// case it is a violation, because the first run has shown that the system can start.
     async fn fail(&self, checker: &'static str, class: &'static str, why: String) {
         if self.driver.seed().is_some() {
             self.driver.evidence().violate(Verdict::violated(checker, class, why.clone()));

@@ -45,8 +45,9 @@ const RECOVERY_TIME: Duration = Duration::from_secs(10);
 /// How long the nodes of `lin-kv` get before the first request, for an election.
 const ELECTION_TIME: Duration = Duration::from_secs(5);
 
-/// By default there is one client for each node, within these bounds.
+/// The lower bound on the default number of clients, which is one for each node.
 const MIN_CLIENTS: u16 = 3;
+/// The upper bound on the default number of clients.
 const MAX_CLIENTS: u16 = 10;
 
 /// A result that a story shows without quotes.
@@ -151,8 +152,9 @@ async fn conclude(
             } else if let [Err(Failure::Fail(why) | Failure::Info(why))] =
                 &script.call_each([machine], op).await[..]
             {
-                // The checker would take an earlier read for the final one, and that may lack a
-                // value that was still on its way. So only anomalies other than a loss count.
+                // Without this read, the checker would treat an earlier read as the final one, and
+                // could report a value that was still being replicated as lost. So a loss does not
+                // count here, but any other anomaly does.
                 let verdict = clients.history().judge(driver, check).await;
                 let why = format!("the final read of n{index} failed: {why}");
                 driver.evidence().add_fact(Fact::Unchecked(one_line(&why)));
@@ -171,14 +173,16 @@ async fn conclude(
         }
     }
 
-    // The clients know of two violations that the history does not show.
+    // The clients detect two violations that the checker misses: a transaction acknowledged with
+    // different steps, and an acknowledged message missing from a final poll.
     match clients.history().judge(driver, check).await {
         verdict if verdict.is_violated() => verdict,
         verdict => clients.altered().or_else(|| clients.unpolled()).unwrap_or(verdict),
     }
 }
 
-/// Locks state that machines share. Nobody holds it across a system call, where a crash can come.
+/// Locks state that machines share. The lock is never held across a system call, where its holder
+/// could be crashed.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -72,7 +72,8 @@ pub(crate) fn scripts(file: &File) -> Vec<Script> {
     scripts
 }
 
-/// Checks these keys, and removes those that they replace.
+/// Validates `[requests]`, `journey` and `state`. Removes the settings that they make redundant,
+/// and adapts their commands.
 pub(crate) fn apply(system: &mut System) -> Result<(), Mistake> {
     let System { file, warnings, .. } = system;
     let Some(workload) = &file.workload else { return check_without_state(file) };
@@ -147,18 +148,20 @@ fn adapt_commands(file: &mut File, warnings: &mut Vec<String>) -> Result<(), Mis
     adapt(STATE, offset, run, servers)
 }
 
-/// Refuses a setting that has slipped below `[requests]`, such as `faults = "crash"`. A request may
-/// have such a name, so the line must also be valid in its proper place.
+/// Refuses a setting that was written below `[requests]` by mistake, such as `faults = "crash"`. A
+/// request may share a setting's name, so a line is refused only if it is also a valid setting.
 pub(crate) fn check_misplaced(text: &str) -> Result<(), Mistake> {
     #[derive(Deserialize)]
     struct Outline {
         requests: BTreeMap<Spanned<String>, Value>,
     }
 
+    // A file without `[requests]` has nothing to check, and the full parse reports syntax errors.
     let Ok(Outline { requests }) = toml::from_str(text) else { return Ok(()) };
     for (key, value) in requests.iter().filter(|(_, value)| value.get("run").is_none()) {
         let name = key.get_ref();
-        // A key such as `setup` accepts any text, so a text there may well be a request.
+        // A setting such as `setup` accepts any string, so a string under its name may be a
+        // request.
         let is_text = value.is_str() && home_of(&format!("{name} = 'any text'")).is_some();
         if !is_text && let Some(home) = home_of(&format!("{name} = {value}")) {
             return mistake(key, format!("`{name}` is a setting, not a request: move it {home}"));
@@ -231,7 +234,7 @@ fn check_conflicts(file: &File, workload: &Workload) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// Checks a `state` that runs on a machine. Any other is checked as one of the [`scripts`].
+/// Checks a `state` that names a machine. One without a machine is checked among the [`scripts`].
 fn check_state(file: &File, state: &Spanned<State>) -> Result<(), Mistake> {
     let Some(name) = state.get_ref().machine() else { return Ok(()) };
 

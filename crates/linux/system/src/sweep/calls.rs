@@ -43,8 +43,8 @@ pub(crate) struct TracedCall {
     pub(crate) steps: Vec<Step>,
     /// Whether it gets faults. Otherwise it is only held, so that it races with the next call.
     pub(crate) gets_faults: bool,
-    /// When its first request that may be repeated is in progress, in nanoseconds. The keys `retry`
-    /// and `duplicate` say which requests those are.
+    /// The time during which its first repeatable request is in progress, in nanoseconds, or `None`
+    /// if it has none. The keys `retry` and `duplicate` mark requests as repeatable.
     pub(crate) repeatable: Option<Range<u64>>,
 }
 
@@ -111,7 +111,7 @@ fn trace_all(
 pub(crate) struct Baseline {
     /// Its case without calls.
     pub(crate) idle_case: ServiceCase,
-    /// What it does by itself.
+    /// The effects that the system has without any call, such as heartbeats.
     idle: BTreeSet<Activity>,
     first_call: Duration,
 }
@@ -184,7 +184,8 @@ pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<V
     let preview = engine.insight(&turns.case(service, idle_end, &BTreeSet::new()))?;
     let idle = steps::idle(&preview, nanos(idle_end));
 
-    // A race depends on both functions, but a fault only on one. So each function gets faults once.
+    // A race depends on both functions of a pair, but a fault only on one. So only the first chosen
+    // call of each function gets faults.
     let chosen = distinct_pairs(&preview, turns.count);
     let mut functions = BTreeSet::new();
     let mut faulted = BTreeSet::new();
@@ -204,7 +205,7 @@ pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<V
         let mut sends = run.repeatable.iter().copied().filter(|at| time.contains(at));
         let repeatable = sends.next().map(|first| first..sends.next().unwrap_or(time.end));
 
-        // A turn with many operations repeats itself, so keep the steps of about two.
+        // The operations of a long turn resemble each other, so keep only the steps of about two.
         let mut steps = steps::find(&run, time, &idle, case.nodes.len());
         steps.truncate((2 * steps.len()).div_ceil(turns.calls_per_turn as usize));
 

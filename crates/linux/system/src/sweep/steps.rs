@@ -37,14 +37,17 @@ pub(crate) struct Step {
     pub(crate) effect: Effect,
     /// Its position among the call's effects with that machine and label, from 1.
     pub(crate) nth: u32,
-    /// The last send of a message that has several, the write after a read, or else `effect` again.
+    /// The effect that completes the step: the last send of a message in several parts, or the
+    /// write if `effect` is the read before it. Otherwise it equals `effect`.
     pub(crate) last_effect: Effect,
     /// Like `nth`, for `last_effect`.
     pub(crate) last_nth: u32,
-    /// Whether it causes a sync, as `COMMIT` does, or is the first to follow one, as its reply is.
+    /// Whether the step causes a sync, as `COMMIT` does, or is its machine's first step after a
+    /// sync, as the reply to `COMMIT` is.
     pub(crate) is_near_sync: bool,
-    /// Whether it is a message that commits a write, or causes a sync. On a machine that is no
-    /// other's store, it is instead a write that a sync follows.
+    /// Whether the step makes data durable: a message that commits a write or causes a sync. If the
+    /// syncing machine has received no request from another server, its last write before the sync
+    /// counts instead.
     pub(crate) is_commit: bool,
     /// What it does, in the words of its protocol if that is known.
     pub(crate) text: String,
@@ -56,7 +59,7 @@ impl Step {
         self.effect.sent.map(|sent| sent.to)
     }
 
-    /// Returns whether it is a message to the end that has connected.
+    /// Returns whether the step is a message to the end that opened the connection.
     pub(crate) fn is_reply(&self) -> bool {
         // Connection `n` has the streams `2n`, toward the end that has connected, and `2n + 1`.
         self.effect.sent.is_some_and(|sent| sent.stream % 2 == 0)
@@ -104,7 +107,8 @@ pub(crate) fn find(
         let is_idle = burst.iter().all(|effect| idle.contains(&Activity::of(effect)));
 
         for effect in burst {
-            // An anchor counts every effect with its label, so the skipped ones count here too.
+            // A fault is placed at the nth effect with a label, so skipped effects must be counted
+            // too.
             let nth = counts.entry(Activity::of(effect)).or_default();
             *nth += 1;
 
@@ -124,8 +128,8 @@ pub(crate) fn find(
     finder.steps
 }
 
-/// Returns the indices of a call's commits and renames. Without any commit, its last message to a
-/// store stands in, or else each of its writes to a disk.
+/// Returns the indices of a call's commits and renames. If the call has no commit, its last request
+/// to another server is used instead. Without such a request, all its disk writes are used.
 pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     let indices = |selects: &dyn Fn(&Step) -> bool| {
         Vec::from_iter((0..steps.len()).filter(|index| selects(&steps[*index])))
@@ -176,7 +180,7 @@ fn database_of(effect: &Effect) -> Option<&str> {
     effect.side_file().map(|(database, _)| database)
 }
 
-/// Returns the indices of the messages with which a server asks another.
+/// Returns the indices of the steps that are requests from one server to another.
 pub(crate) fn requests(steps: &[Step]) -> impl Iterator<Item = usize> {
     (0..steps.len()).filter(|index| steps[*index].peer().is_some() && !steps[*index].is_reply())
 }
@@ -247,8 +251,9 @@ impl Finder {
     }
 
     fn add_step(&mut self, run: &Insight, effect: &Effect, nth: u32) {
-        // Without a journal on disk, SQLite writes only once it has locked out all readers. So that
-        // step begins with its read of the same file, where a rival can still read too.
+        // Without a journal on disk, SQLite writes only after it has locked out all readers. So the
+        // step begins at the preceding read of the same file, when a concurrent request can still
+        // read too.
         let leads_to_effect = |read: &Numbered| {
             read.effect.file() == effect.file() && read.effect.epoch == effect.epoch
         };

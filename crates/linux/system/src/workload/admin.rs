@@ -41,7 +41,8 @@ impl Run<'_> {
 
         let text = format!("{name} at {}", driver.name(server));
         let operation = driver.calls().begin(Some(client), turn, text);
-        // No checker can cite it, although it may well be the cause.
+        // This command is not in the history, so no checker can cite it. It may still be the cause
+        // of a failure, so the report shows it.
         driver.story().relate(operation.id());
 
         let killed = Err(Failure::Info(format!("{name} ends with its client")));

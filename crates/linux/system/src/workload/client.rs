@@ -148,7 +148,7 @@ impl<'a> Client<'a> {
     }
 
     /// Stands in for a program, with one run of a command for each line of the plan.
-    /// Returns `false` if its time limit has ended that.
+    /// Returns `false` if the time limit ended the run early.
     pub(super) async fn run_commands(&mut self) -> bool {
         let driver = self.run.driver;
         let turns = self.turns;
@@ -170,8 +170,8 @@ impl<'a> Client<'a> {
             }
             self.end(Err("ends with its client's crash".to_owned())).await;
 
-            // The requests that only decide recovery get no faults, so only their time limit can
-            // kill a client. After a fault, the client goes on with its next line.
+            // Requests that are added to check recovery get no faults, so here the time limit has
+            // killed the client. A client that a fault has killed goes on with its next line.
             if driver.recovery().is_added() {
                 return false;
             }
@@ -213,8 +213,8 @@ impl<'a> Client<'a> {
             driver.clients().note_loading(client);
         }
 
-        // A closed gate pauses the program when it first contacts a machine. One that writes a
-        // history needs none, because it blocks at its first line.
+        // A closed gate pauses the program when it first contacts a machine. A program that writes
+        // a history needs no gate, because writing its first line blocks it.
         let set_gate_closed = |is_closed| driver.clients().gate(client, is_closed);
         set_gate_closed(self.run.workload.check.is_none());
         tokio::select! {

@@ -2,9 +2,10 @@
 //!
 //! The hard part is to know whether a command has worked, because `curl` and `redis-cli` exit with
 //! 0 after an error reply. Taking that for a success would report a lost write that was never
-//! accepted. So an operation *counts* only on evidence: its exit status, its `replies`, and how its
-//! output compares with the `samples`. The outcome of any other is unknown, which no checker
-//! objects to. That could hide a bug, so `uncounted` tells the report about each.
+//! accepted. So an operation *counts* as a success only on evidence: its exit status, the replies
+//! that it received, and a match with the *samples*, the outputs of the same commands before the
+//! faults. Any other operation gets an unknown outcome, which every checker accepts. That could
+//! hide a bug, so `uncounted` lists those operations in the report.
 
 use super::Run;
 use super::ended::Ended;
@@ -22,9 +23,10 @@ const SEVERAL_NUMBERS: &str = "`read` has printed several numbers, which counts 
 
 /// An operation that has certainly worked.
 pub(super) struct Success {
-    /// What it has written or read.
+    /// The value that was written or read.
     pub(super) value: Value,
-    /// Whether only a later read shows that. Its own output may even have been an error.
+    /// Whether the success is known only because a later read returned the value. The update's own
+    /// output may even have been an error.
     pub(super) is_read_back: bool,
 }
 
@@ -108,8 +110,9 @@ impl<'a> Attempt<'a> {
 
         let Err(uncounted) = self.run.samples().judge_update(&ended) else { return Ok(success) };
 
-        // A success may look new, as with the next term after an election. An update whose value
-        // is read back has taken effect, whatever it has printed.
+        // A success can print an output that no sample had, such as the next term after an
+        // election. If a read returns the update's value, the update has taken effect, whatever it
+        // printed.
         if uncounted.cause == Cause::Unfamiliar && self.run.driver.calls().samples_every_server() {
             let result = Self::read_from(self.run, self.assignment.server).read(client).await;
             if result.is_ok_and(|result| self.is_shown_by(&result)) {
@@ -130,7 +133,8 @@ impl<'a> Attempt<'a> {
         samples.judge_read(&ended, self.parse(&ended))
     }
 
-    /// Judges an update by all but the samples.
+    /// Checks an update's exit status and replies, without comparing its output with the samples.
+    /// If the file has `success`, that text is checked in place of the replies.
     pub(super) fn check_update(&self, ended: &Ended) -> Result<(), Uncounted> {
         let Some(success) = &self.run.workload.success else { return ended.check() };
 
@@ -143,7 +147,7 @@ impl<'a> Attempt<'a> {
         Err(Uncounted::failed(format!("{}, without the text of `success`", ended.printed())))
     }
 
-    /// Judges a read by all but the samples, and returns its result.
+    /// Checks a read's exit status and replies, and parses its result. The samples are not used.
     pub(super) fn check_read(&self, ended: &Ended) -> Result<Value, Uncounted> {
         ended.check()?;
         let no_number = || Uncounted::failed(format!("{}, which is no number", ended.printed()));

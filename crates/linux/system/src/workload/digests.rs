@@ -1,9 +1,12 @@
 //! Checks that all servers print the same `digest` in the end.
 //!
 //! A replica may lag, so the servers are asked again until they agree, for up to a minute. Only
-//! *answers* are compared. A pipeline such as `fetch | md5sum` exits with 0 whatever has happened,
-//! so an output is no answer if its command has had an error reply, or has fared worse than on
-//! another server: it has read nothing, or has printed more to standard error.
+//! *answers* are compared. A pipeline such as `fetch | md5sum` exits with 0 even if `fetch` fails,
+//! so an output is not an answer if:
+//!
+//! - the command received an error reply,
+//! - it read nothing from the network, although it did for another server, or
+//! - it printed more words to standard error than it did for another server.
 
 use super::Run;
 use super::ended::Ended;
@@ -28,7 +31,7 @@ const MISSING_HOST: &str = "missing.invalid";
 struct Round {
     /// The output of each server that has answered.
     answers: Vec<ServerText>,
-    /// What each of the others has done instead.
+    /// A description of the failure for each server that has not answered.
     failures: Vec<ServerText>,
 }
 
@@ -37,7 +40,8 @@ struct ServerText {
     text: String,
 }
 
-/// How badly a command has fared, although it has ended well. The first field weighs most.
+/// Signs that a command has failed although it reported no failure. Values are ordered by the first
+/// field, then the second, and only the least troubled commands count as answers.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Trouble {
     has_read_nothing: bool,
@@ -82,7 +86,7 @@ impl Round {
         (0..longest).find(differs).unwrap_or(0)
     }
 
-    /// Quotes that line of each answer, and says what the other servers have done.
+    /// Quotes the first differing line of each answer, and describes the other servers' failures.
     fn describe(&self, run: &Run<'_>) -> String {
         let index = self.first_difference();
         let place = if index > 0 { format!(" in line {}", index + 1) } else { String::new() };
@@ -141,8 +145,8 @@ impl Run<'_> {
         Err(format!("`digest` {problem}. Even without faults:{}", round.describe(self)))
     }
 
-    /// Returns what the command prints if it cannot reach its server. A pipeline whose first
-    /// command is wrong prints that for every server.
+    /// Returns what `digest` prints for a host that does not exist. A pipeline whose first command
+    /// is broken prints the same for every server, so the servers would always seem to agree.
     async fn digest_of_nobody(&self, script: &Script) -> Option<String> {
         let mut command = self.command_at(script, *self.driver.calls().servers().first()?);
         command.env("TRIBUNAL_SERVER", MISSING_HOST);
@@ -162,7 +166,8 @@ impl Run<'_> {
             let round = self.ask_for_digests(script).await;
             has_differed |= !round.agrees();
 
-            // A server that has differed must not pass by failing once.
+            // Once the servers have disagreed, wait longer. Otherwise the differing server could
+            // drop out of the comparison by failing briefly, and the rest would agree.
             let limit = if has_differed { LAG_TIME } else { ANSWER_TIME };
             if (round.agrees() && round.failures.is_empty()) || self.driver.now() >= began + limit {
                 return round;

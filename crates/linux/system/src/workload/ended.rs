@@ -1,7 +1,8 @@
-//! Runs one of a cluster's commands, and says how it has ended.
+//! Runs one of a cluster's commands, such as `write` or `digest`, and describes how it has ended.
 //!
-//! An exit status alone does not show that a command has worked. So its result also has its output,
-//! whose [look](super::looks) can be compared with samples, and the replies that it has received.
+//! An exit status alone does not show that a command has worked. So the result also holds the
+//! replies that the command received, and its output. An output's [*look*](super::looks) is its
+//! words and numbers, which can be compared with *samples*: outputs from before the faults.
 
 use super::Run;
 use super::looks::Look;
@@ -15,7 +16,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A command that has ended by itself.
+/// The result of a command that has exited, and was not killed by a timeout.
 pub(super) struct Ended {
     pub(super) output: Output,
     pub(super) replies: Replies,
@@ -35,13 +36,16 @@ impl Ended {
         Look::of(&self.text())
     }
 
-    /// Returns the look of what it has printed besides its data.
+    /// Returns the look of the command's standard error.
     pub(super) fn remarks(&self) -> Look {
         Look::of(&String::from_utf8_lossy(&self.output.stderr))
     }
 
-    /// Returns the look of its exit status, its output and its last reply, unless that reply rules
-    /// out a missing key. A filter may print the same for a missing key and for an error.
+    /// Returns the look by which a read of a missing key is recognized: that of the exit status,
+    /// the output and the last reply. The reply is included because a filter may print the same for
+    /// a missing key and for an error.
+    ///
+    /// Returns `None` if the replies have a problem other than "not found".
     pub(super) fn look_if_missing(&self) -> Option<Look> {
         let reply = match &self.replies.problem {
             Some(problem) => problem.not_found?,
@@ -50,7 +54,7 @@ impl Ended {
         Some(Look::of(&format!("{} {} reply {reply}", self.output.status, self.text())))
     }
 
-    /// Says on one line what it has printed last.
+    /// Quotes the last line of standard error, or of standard output if the former is empty.
     pub(super) fn printed(&self) -> String {
         let Output { stdout, stderr, .. } = &self.output;
         let bytes = if stderr.trim_ascii().is_empty() { stdout } else { stderr };
@@ -88,7 +92,9 @@ impl Run<'_> {
         command
     }
 
-    /// Waits for the command with a key of the file, and kills it after `limit`.
+    /// Waits for a command, and kills it after `limit`. `key` is its name in the `tribunal.toml`.
+    ///
+    /// With `is_read`, a gRPC stream that a fault may have cut short counts as a failure.
     pub(super) async fn await_end(
         &self,
         key: &str,

@@ -53,8 +53,8 @@ impl Run<'_> {
         let output = loop {
             match Client::new(self, role, &turns).run(&command).await {
                 Some(output) => break output,
-                // A fault has killed the client. It starts again only if it reads the plan, and so
-                // goes on where it stopped. Any other would repeat its first operations.
+                // A fault has killed the client. It is restarted only if it reads the plan, and so
+                // continues where it stopped. Any other client would repeat its first operations.
                 None if turns.reads_plan.get() && turns.remain() => {}
                 None => return turns.skip_unused().await,
             }

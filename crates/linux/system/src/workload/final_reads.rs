@@ -1,8 +1,8 @@
 //! Judges each server's final read of a set, or of the lists of transactions.
 //!
-//! A checker of sets judges only the last read of a history, so one server that lacks a number
-//! would pass unless it came last. Here each read is judged while it is the last. If a server's
-//! reads stay incomplete, the history ends with the latest of them.
+//! The set checker judges only the last read of a history, so a server that lacks a number would
+//! pass unless it was read last. So this module runs the checker after each server's read. If a
+//! server's reads stay incomplete, the history is cut after the latest of them.
 //!
 //! Each update adds a unique *number* to the set. A read is *incomplete* if it lacks one that was
 //! acknowledged or read before.
@@ -39,8 +39,9 @@ struct FinalRead {
 }
 
 impl FinalReads {
-    /// Records a server's read, which has just succeeded. Returns the other servers that must be
-    /// read again, because this one has shown a number that nobody knew of when they answered.
+    /// Records a server's read, which has just succeeded. If it is longer than all earlier reads,
+    /// returns the other servers that have answered. They must be read again, because they may lack
+    /// a number that was unknown when they answered.
     pub(super) fn add(&mut self, run: &Run<'_>, server: NodeId) -> Vec<NodeId> {
         let history = run.history.borrow();
         let entry = history.entries.len() - 1;
@@ -94,7 +95,8 @@ impl FinalReads {
         }
     }
 
-    /// Adds to the message of a loss which servers have the number.
+    /// Extends the message of a loss with the servers that have the lost number, and those that
+    /// lack it.
     pub(super) fn explain(&self, run: &Run<'_>, verdict: &mut Verdict) {
         if !is_loss(verdict) {
             return;

@@ -52,9 +52,9 @@ fn split(text: &str) -> impl Iterator<Item = &str> {
 
 /// The numbers that samples have between two words.
 enum Gap {
-    /// Each sample has as many. Those that differ are `None`.
+    /// All samples have the same count of numbers here. A number that differs among them is `None`.
     Fixed(Vec<Option<String>>),
-    /// Even their count differs, as in a list that grows.
+    /// The count of numbers differs among the samples, as in a list that grows. Anything matches.
     Any,
 }
 
@@ -106,8 +106,9 @@ impl Patterns {
         self.0.iter().any(|pattern| pattern.words == look.words)
     }
 
-    /// Returns whether at least two samples have these words, and allow these numbers. One sample
-    /// proves little: it may be a timeout after which its update has taken effect anyway.
+    /// Returns whether at least two samples have these words, and their pattern accepts these
+    /// numbers. One sample is not enough: it may be a timeout's message, from an update that took
+    /// effect anyway.
     pub(super) fn matches(&self, look: &Look) -> bool {
         self.0.iter().any(|pattern| {
             pattern.samples > 1

@@ -76,11 +76,11 @@ pub(crate) struct Run<'a> {
     history: RefCell<History>,
     /// A number that no line of the plan has had.
     fresh_line: Cell<u32>,
-    /// What success looks like, if commands replace the client program.
+    /// The sampled outputs of `write`, `add` and `read`, if those replace the client program.
     samples: OnceCell<Samples>,
     /// How the SQL client words its results, if the test has transactions.
     dialect: OnceCell<Dialect>,
-    /// The results of those commands.
+    /// The results of the workload's commands, with the outputs that did not count as successes.
     tally: RefCell<Tally>,
     final_reads: RefCell<FinalReads>,
     /// Whether no server has taken the update after the heal.
@@ -253,7 +253,8 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
     let final_reads = run.final_reads.take();
     let mut verdict = judge_history(run, &final_reads).await;
 
-    // A control only collects what is normal for the check of recovery. It has no verdict.
+    // A control has no verdict. It only records how the system behaves without faults, for the
+    // check of recovery to compare with.
     if driver.recovery().is_control() {
         run.check_recovery(operations, driver.now() - began).await;
         return Verdict::Holds;
@@ -276,8 +277,8 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
 async fn run_final(run: &Run<'_>, operations: u16) {
     let Run { driver, workload, .. } = run;
     match &workload.r#final {
-        // `final` may wait forever for the work of clients that a control does not have, so there
-        // it gets a time limit.
+        // In a control without clients, `final` could wait forever for their work, so it gets a
+        // time limit.
         Some(_) if operations == 0 && driver.recovery().is_control() => {
             driver.recovery().round(Role::Final, run.ask(Role::Final, NO_OPERATIONS, LIMIT)).await
         }
@@ -365,7 +366,7 @@ impl Run<'_> {
         }
     }
 
-    /// Learns what the success of a command looks like, or else ends the run.
+    /// Samples the commands' outputs before the faults. Ends the run if the commands do not work.
     async fn take_samples(&self) {
         let turns = Turns::new(self, Role::Setup, NO_OPERATIONS);
         self.driver.commands().take_role(Role::Setup);
@@ -447,7 +448,7 @@ impl Run<'_> {
         }
     }
 
-    /// Stands for the client of a test without a workload. It needs no program of the host.
+    /// Acts as the client of a test without a workload, without running any program.
     async fn idle(&self, client: u16, quota: u16) {
         self.driver.clients().bound().await;
         let turns = Turns::new(self, Role::Client(client), quota);

@@ -22,10 +22,11 @@ const FAILOVER_TIME: Duration = Duration::from_secs(120);
 pub(super) const REPLICATION_TIME: Duration = Duration::from_secs(1);
 /// How long a server may then keep failing its read. A follower may refuse them all.
 const CATCH_UP_TIME: Duration = Duration::from_secs(20);
-/// How long its reads may lack a number. That is the time in which any system must recover.
+/// How long a server's reads may lack a number. This is the time in which any system must recover.
 pub(super) const LAG_TIME: Duration = WELL;
-/// The first and the longest pause between two attempts on a server that fails.
+/// The first pause between two attempts on a server that fails.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// The limit on that pause, which doubles after each round. It applies until the step's deadline.
 const MAX_PAUSE: Duration = Duration::from_secs(8);
 
 const READS_NEED_UPDATE: &str = "after the faults, every server refused to read until the next \
@@ -62,7 +63,8 @@ impl Run<'_> {
 /// The steps that replace `final`, in order.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
-    /// A read from any server. The update would hide a value that the last fault has lost.
+    /// A read from any server. It comes first, because the update would hide a value that the last
+    /// fault has lost.
     FirstRead,
     /// An update on any server.
     Update,
@@ -76,17 +78,17 @@ pub(super) struct FinalCalls {
     step: Step,
     /// The servers that the step may still call, starting with the next one.
     servers: VecDeque<NodeId>,
-    /// The number of them that it has yet to try before its next pause.
+    /// The number of servers still to be tried before the next pause.
     untried: usize,
     /// The length of that pause.
     pause: Duration,
     /// When the step gives up on servers that fail.
     deadline: Duration,
-    /// When it gives up on those that lack a number.
+    /// When the step gives up on servers whose reads lack a number.
     lag_deadline: Duration,
     /// Whether no server has answered the first read.
     lacks_first_read: bool,
-    /// Whether it has returned a line.
+    /// Whether `next` has been called, so that there is a previous operation.
     has_begun: bool,
 }
 

@@ -24,7 +24,8 @@ use toml::Spanned;
 use wire::http::{Connection, Request, skip_to_final_head};
 use world::Kind;
 
-/// How long each step of a copy may take, unless the first attempt was slow too.
+/// The time limit for connecting, and for the copy's response. The latter is extended if the first
+/// attempt was slow.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a retry waits for the reply to the first attempt.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -58,8 +59,9 @@ impl Drop for Link<'_> {
     }
 }
 
-/// Returns a *mark* for each entry of a machine's `duplicate` that a request matches, or without a
-/// request for all entries. Some case must reach each mark, or a mistyped path would test nothing.
+/// Returns a *mark*, a coverage point, for each entry of a machine's `duplicate` that `request`
+/// matches. With `None`, returns the marks of all entries. Some case must reach each mark, or a
+/// mistyped path would test nothing.
 fn marks(member: &Member<'_>, request: Option<&Request>) -> Vec<String> {
     let Some(Duplicate { paths, header }) =
         member.group.table.duplicate.as_ref().map(Spanned::get_ref)
@@ -199,11 +201,11 @@ async fn deliver(
     } else if let (Kind::DuplicateRequest { after }, true) =
         (&fault.kind, driver.requests().is_swept())
     {
-        // The sweep holds a step of the first attempt, which the copy is to overtake.
+        // The systematic search delays a step of the first attempt, so that the copy overtakes it.
         link.hold(Held::Replies);
         sleep(*after).await;
     } else {
-        // The first attempt waits for the copy's connection, or it would be over by then.
+        // Hold the first attempt until the copy has connected, or it would finish before the race.
         link.hold(Held::Everything);
     }
 

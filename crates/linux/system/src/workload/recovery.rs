@@ -61,7 +61,7 @@ impl Run<'_> {
             return;
         }
 
-        // Without a workload, exits are all that there is to check, so the watch always happens.
+        // Without a workload, only the machines' exits can be checked, so they are always watched.
         let must_recover =
             recovery.is_enabled() && !file.allow_unchecked.iter().any(|name| name == "recovery");
         if must_recover || is_idle {
@@ -73,8 +73,8 @@ impl Run<'_> {
         }
         self.history.borrow_mut().seal();
 
-        // Answers after the last fault make another client unnecessary. A control always runs one,
-        // because the case needs results to compare with.
+        // No further client is needed if the system has answered since the last fault. A control
+        // always runs one, because the case needs results to compare with.
         let needs_client =
             workload.has_clients() && (recovery.is_control() || !recovery.has_shown_recovery());
         if must_recover && has_final {
@@ -157,12 +157,13 @@ impl Run<'_> {
         let machine = recovery.replier(role, start);
 
         let response = match (end["type"].as_str(), end["refused"].as_bool()) {
-            // A success, or a refusal that the client vouches for, shows a working system.
+            // A success shows a working system, and so does a failure with `"refused": true`.
             (Some("ok"), _) | (_, Some(true)) => Response::Answered,
             // No machine has replied, as after a timeout, or the client has reported no result.
             _ if machine.is_none() || end.is_null() => Response::Silent,
-            // A plain failure may be a refusal or an outage. The checker can sometimes tell, but
-            // that takes a whole check, so it is asked only after the workload.
+            // A plain failure may be a correct refusal or an outage. The checker can sometimes
+            // distinguish them, but that costs a whole check, so it is asked only after the
+            // workload.
             (Some("fail"), None) => {
                 let asks_checker = is_conditional && (is_final || recovery.is_added());
                 if asks_checker && self.must_refuse(&function, invocation) {

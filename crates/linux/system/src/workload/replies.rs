@@ -18,7 +18,7 @@ pub(super) struct Replies {
     pub(super) problem: Option<Problem>,
     /// The methods of the gRPC calls that were still open at its end.
     pub(super) open_streams: BTreeSet<String>,
-    /// Those of them that were still waiting for their first message.
+    /// The methods in `open_streams` for which the server had sent no message yet.
     pub(super) silent_streams: BTreeSet<String>,
     /// The last reply, or all bytes of the last connection if those have no decoder.
     pub(super) last: String,
@@ -31,7 +31,7 @@ pub(super) struct Replies {
 pub(super) struct Problem {
     /// Completes a sentence about the command, as in "gets the reply 503".
     pub(super) text: String,
-    /// Set to the reply's status if that says that something does not exist.
+    /// The reply's status, if it is one of `NOT_FOUND`.
     pub(super) not_found: Option<&'static str>,
     request: String,
 }
@@ -82,7 +82,8 @@ impl Replies {
                 } else if let Some(problem) = check(exchange, connection, is_last, may_be_cut) {
                     problems.push(problem);
                 } else {
-                    // A client may repeat a refused request, often on another host.
+                    // A client may retry a refused request, often on another host. This success
+                    // cancels the earlier failures of the same request.
                     problems.retain(|earlier| earlier.request != exchange.request.text);
                 }
             }
@@ -123,7 +124,7 @@ fn check(
 ) -> Option<Problem> {
     let request = &exchange.request.text;
     if exchange.intent == history::Intent::Session {
-        // A greeting may fail, and the request still work.
+        // A request that only sets up the session may fail without affecting the operation.
         return None;
     }
 

@@ -33,13 +33,14 @@ const NO_CLIENT: Option<u16> = None;
 const FIRST_NUMBER: u32 = 99_999;
 /// How long a cluster that is ready may still refuse every update.
 pub(super) const ELECTION_TIME: Duration = Duration::from_secs(30);
-/// The step by which the pauses between those attempts grow, and how often they do.
+/// The amount by which the pause grows after each refused attempt at the first update.
 const PAUSE_STEP: Duration = Duration::from_millis(200);
+/// The number of times that the pause grows.
 const MAX_PAUSE_STEPS: u32 = 10;
-/// The pauses before the reads that wait for a server to show something, in seconds. An answer must
-/// last for all of them to mean a missing key, and not an election or a replica's lag.
+/// The pauses before repeated reads of a server that shows no value, in seconds. A real missing key
+/// outlasts all of them, unlike an election or a replica's lag.
 const READ_PAUSES_S: [u64; 5] = [0, 1, 2, 3, 4];
-/// The pause between a server's two updates, after which a time in a reply has changed.
+/// The pause between a server's two updates, long enough for a timestamp in its reply to change.
 const CLOCK_TICK: Duration = Duration::from_secs(1);
 /// The number of last rounds whose reads of a missing key become samples. A pattern needs two, and
 /// the last rounds least often meet an election.
@@ -49,9 +50,9 @@ const MISSING_KEY_ROUNDS: usize = 2;
 #[derive(Default)]
 struct Known {
     successes: Patterns,
-    /// The outputs of commands that have not worked, although nothing else says so.
+    /// The outputs of commands that reported no failure, but did not work.
     refusals: Patterns,
-    /// Whether a success has read nothing that was recorded, as over UDP.
+    /// Whether a successful sample had no recorded reply, as happens over UDP.
     may_lack_reply: bool,
     /// The methods of the gRPC calls that a success has left open.
     open_streams: BTreeSet<String>,
@@ -64,7 +65,7 @@ impl Known {
         self.open_streams.extend(ended.replies.open_streams.iter().cloned());
     }
 
-    /// Checks that a command has had all the replies that a success has.
+    /// Checks that a command has received the replies that the successful samples did.
     fn check_replies(&self, ended: &Ended) -> Result<(), Uncounted> {
         if !ended.replies.has_any && !self.may_lack_reply {
             return Err(Uncounted::failed(format!(
@@ -72,8 +73,9 @@ impl Known {
                 ended.printed()
             )));
         }
-        // A gRPC call without a reply, which no sample had, is not certainly a failure. It may have
-        // been cut off, or be a watch that the client opens only when a lock is contended.
+        // This gRPC call got no reply, and no sample left such a call open. That is not certainly a
+        // failure: it may have been cut off, but it may also be a watch that the client opens only
+        // when a lock is contended.
         if let Some(method) = ended.replies.silent_streams.difference(&self.open_streams).next() {
             let text = format!("gets no reply to {}", one_line(method));
             return Err(Uncounted { text, cause: Cause::Unfamiliar });
@@ -81,7 +83,8 @@ impl Known {
         Ok(())
     }
 
-    /// Describes an output that is no success. `flaw` says why not.
+    /// Classifies an output that is not a success as refused or unfamiliar. `flaw` ends the
+    /// message.
     fn uncounted(&self, ended: &Ended, flaw: &str) -> Uncounted {
         let look = ended.look();
         // A refusal's numbers vary, as in `not leader, try node 2`, so its words are enough. The
@@ -108,7 +111,8 @@ pub(super) struct Samples {
 }
 
 impl Samples {
-    /// Judges an update that has ended well by its look.
+    /// Checks that an update's output matches the successful samples. The caller has already
+    /// checked that the command reported no failure.
     pub(super) fn judge_update(&self, ended: &Ended) -> Result<(), Uncounted> {
         self.update.check_replies(ended)?;
 
@@ -120,7 +124,9 @@ impl Samples {
         Err(self.update.uncounted(ended, "unlike a success"))
     }
 
-    /// Judges a read that has ended well by its look.
+    /// Returns a read's result if the samples show that it can be trusted. `result` is the parsed
+    /// output, or `None` if it did not parse. The caller has already checked that the command
+    /// reported no failure.
     pub(super) fn judge_read(
         &self,
         ended: &Ended,
@@ -129,15 +135,16 @@ impl Samples {
         self.read.check_replies(ended)?;
         let result = result.ok_or_else(|| self.read.uncounted(ended, "which is no number"))?;
 
-        // An error may explain why there is no value, or only a part of a set. But it cannot make
-        // up a register's value, so a warning beside that is harmless.
+        // An empty result or a set is trusted only if standard error has the words of a successful
+        // sample, because an error could explain missing data. An error cannot make up a register's
+        // value, so a number is trusted even beside a warning.
         if result.is_number() || self.read.successes.has_words(&ended.remarks()) {
             return Ok(result);
         }
         Err(self.read.uncounted(ended, "unlike a success"))
     }
 
-    /// Returns whether a read has gone as those before the first update did.
+    /// Returns whether a read matches the samples of a missing key, taken before the first update.
     pub(super) fn shows_missing_key(&self, ended: &Ended) -> bool {
         self.read.check_replies(ended).is_ok()
             && ended.look_if_missing().is_some_and(|look| self.missing.matches(&look))
@@ -155,7 +162,7 @@ pub(super) struct Sampler<'a, 'b> {
     number: u32,
     /// The servers whose read has shown a value.
     showing: BTreeSet<NodeId>,
-    /// The updates that have ended well, and that no server has shown.
+    /// The updates that reported no failure, but whose values no server has returned.
     refused: Vec<Ended>,
 }
 
@@ -182,7 +189,8 @@ impl<'a, 'b> Sampler<'a, 'b> {
 
         let mut before = self.read_missing_key().await;
         self.first_update().await?;
-        // If every server has refused an update, the reads may have met the same outage.
+        // If the first update took more attempts than there are servers, the cluster was
+        // unavailable. The reads before it may then show that outage, and not a missing key.
         if self.number - FIRST_NUMBER > self.servers.len() as u32 {
             before.clear();
         }
@@ -205,7 +213,7 @@ impl<'a, 'b> Sampler<'a, 'b> {
         Ok(self.samples)
     }
 
-    /// Checks that no refusal has a text of `success`. It would be reported as a lost update.
+    /// Checks that `success` does not match a refused update, which would be reported as lost.
     fn check_success_key(&self) -> Result<(), String> {
         if self.run.workload.success.is_none() {
             return Ok(());
@@ -222,8 +230,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
         }
     }
 
-    /// Returns each server's last two reads before any update, unless a missing key just prints
-    /// nothing.
+    /// Reads every server before any update, and returns the looks of each one's last two reads.
+    /// The result is empty if a read succeeds without remarks and no server replies "not found",
+    /// because a missing key then needs no sample.
     async fn read_missing_key(&self) -> BTreeMap<NodeId, Vec<Look>> {
         let mut looks = BTreeMap::<_, Vec<_>>::new();
 
@@ -253,8 +262,8 @@ impl<'a, 'b> Sampler<'a, 'b> {
         looks
     }
 
-    /// Repeats an update until it works. The cluster may still be electing a leader, or only that
-    /// may accept updates.
+    /// Repeats an update on each server in turn until it works. The cluster may still be electing a
+    /// leader, or only the leader may accept updates.
     async fn first_update(&mut self) -> Result<(), String> {
         let driver = self.run.driver;
         let deadline = driver.now() + ELECTION_TIME;
@@ -307,7 +316,8 @@ impl<'a, 'b> Sampler<'a, 'b> {
         Err(format!("`read` {instead} after `{key}` of {}, which {printed}", update.value()))
     }
 
-    /// Looks for a server that shows an update. An error says what its own server does instead.
+    /// Reads the servers until one returns the update's value. An error describes what the read
+    /// from `server`, which received the update, did instead.
     async fn read_back(&mut self, update: &Attempt<'_>, server: NodeId) -> Result<(), String> {
         let is_single = self.samples.is_single;
         // The server that has taken the update may refuse reads, or get it only from its leader.
@@ -359,8 +369,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
     /// Reads from the servers that have shown no value yet, and decides what a missing key looks
     /// like. `before` are each server's reads from before the first update.
     ///
-    /// Such an output means "missing" only if it has stopped now that the key exists. A follower
-    /// that prints `not leader` both before and after the update is refusing to read.
+    /// An output from before the update means "missing" only if it has stopped now that the key
+    /// exists. A follower that prints `not leader` both before and after the update is refusing to
+    /// read.
     async fn read_again(&mut self, before: BTreeMap<NodeId, Vec<Look>>) {
         let mut lasting = Vec::new();
 
@@ -373,8 +384,8 @@ impl<'a, 'b> Sampler<'a, 'b> {
                 sleep(Duration::from_secs(pause)).await;
                 refusal = self.read(server).await.err().and_then(|failed| failed.ended);
 
-                // An answer like the earlier ones may come from a replica that lags, so only that
-                // is worth another read.
+                // Read again only if the output resembles those before the update, because then the
+                // replica may just be lagging.
                 let look = refusal.as_ref().and_then(|ended| ended.look_if_missing());
                 let mut earlier = before.get(&server).into_iter().flatten();
                 if !look.is_some_and(|look| earlier.any(|earlier| earlier.words == look.words)) {
@@ -403,9 +414,9 @@ impl<'a, 'b> Sampler<'a, 'b> {
 
 /// A sample of a read that has no result.
 struct FailedRead {
-    /// What it has done instead.
+    /// A description of the failure.
     why: String,
-    /// Its output, unless it was killed.
+    /// The command's output, or `None` if it timed out.
     ended: Option<Box<Ended>>,
 }
 

@@ -40,11 +40,12 @@ pub(crate) struct Turns<'a> {
     pub(crate) has_copy: Cell<bool>,
     /// The fault that is about to kill the client.
     crash: Cell<Option<Crash>>,
-    /// If its operations are no calls of the case: the time after which it is killed.
+    /// The time after which the client is killed. It is set only for the operations that are added
+    /// to check recovery, which are not calls of the case.
     limit: Option<Duration>,
-    /// Whether it takes calls until the case has no more, however many that are.
+    /// Whether the client ignores `count`, and takes calls until the case has no more.
     is_open_ended: bool,
-    /// Set if it stands in for `final`.
+    /// The operations after the heal, if this client runs in place of `final`.
     final_calls: Cell<Option<FinalCalls>>,
 }
 
@@ -89,7 +90,8 @@ impl<'a> Turns<'a> {
         Self { limit: Some(limit), is_open_ended: false, ..self }
     }
 
-    /// Takes the next call, and returns its id. With `waits`, first waits for its time.
+    /// Takes the next call, and returns its id, or `None` if there is none. With `waits`, first
+    /// waits until the call is due.
     pub(crate) async fn advance(&self, waits: bool) -> Option<u32> {
         let driver = self.run.driver;
         if let Some(unused) = self.ready.take() {
@@ -135,7 +137,8 @@ impl<'a> Turns<'a> {
 
     /// Returns the fault of the current call, if that repeats the request that is being sent.
     pub(super) async fn repeat(&self) -> Option<Repeat> {
-        // A client that reports no operations makes one call for each such request.
+        // A client without a history or a plan does not announce its operations, so each repeatable
+        // request counts as one call.
         let is_silent = self.run.workload.check.is_none() && !self.reads_plan.get();
         if is_silent && self.first.take().is_none() {
             // The request is on its way already, so it cannot wait for the time of that call.
@@ -188,7 +191,8 @@ impl<'a> Turns<'a> {
         self.take(is_busy).await
     }
 
-    /// Returns the call of an operation that starts. `is_busy` is whether another one is open.
+    /// Returns the call for an operation that is starting, or `None` if it gets no call. `is_busy`
+    /// says whether the client has another operation in progress.
     pub(crate) async fn take(&self, is_busy: bool) -> Option<Turn> {
         // The first run has no calls to take, and advancing would drop lines of its plan.
         self.run.driver.seed()?;

@@ -1,7 +1,10 @@
 //! Keeps count of the commands whose outcome is unknown, so that a report can quote them.
 //!
-//! Faults make many operations fail, and followers refuse others. But if a success or a lost key is
-//! among those outputs, the test checks less than it seems to. Only the user can tell.
+//! Faults make many operations fail, and followers refuse others. Such an operation is *uncounted*:
+//! it is not recorded as a success. If one of them was really a success or a read of a lost key,
+//! the test checks less than it seems to, and only the user can recognize that from the output.
+//!
+//! A *sample* is the output of the same command before the faults.
 
 use super::Run;
 use service::driver::{Fact, UncountedOutput};
@@ -20,11 +23,11 @@ pub(super) struct Uncounted {
 /// The reason why a command does not count.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cause {
-    /// Its exit status, a reply, a timeout or the key `success` shows a failure.
+    /// The exit status, a reply, a timeout or the key `success` shows a failure.
     Failed,
-    /// It has ended well, but looks like a sample that did not work.
+    /// The command reported no failure, but its output matches a sample that did not work.
     Refused,
-    /// It has ended well, and looks like no sample.
+    /// The command reported no failure, but its output matches no sample.
     Unfamiliar,
 }
 
@@ -78,8 +81,9 @@ impl Run<'_> {
     }
 }
 
-/// Hashes an output without what varies by itself: the command's value, and the words with digits.
-/// Three digits stay, because they may be a status like 503.
+/// Hashes a command's name and output, so that similar outputs are reported together. Words with
+/// digits are ignored, because they vary. One of three characters is kept, because it may be a
+/// status like 503, unless it is the command's own value.
 fn group_of(command: &str, value: u32, text: &str) -> u32 {
     let value = value.to_string();
     let is_status = |word: &str| word.len() == 3 && word != value;

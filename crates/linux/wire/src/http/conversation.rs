@@ -67,7 +67,8 @@ struct Direction {
     text: Vec<u8>,
 }
 
-/// The bytes are not HTTP/1, or no message follows them.
+/// The error that ends the tracking of a connection: its bytes are not HTTP/1, or no further HTTP/1
+/// message can follow, as after an upgrade.
 struct Lost;
 
 impl Direction {
@@ -130,7 +131,7 @@ impl Direction {
     }
 }
 
-/// Consumes up to `count` bytes. Returns how many are still missing, if any are.
+/// Consumes up to `count` bytes. Returns how many are still missing, or `None` if all were there.
 fn skip(bytes: &mut &[u8], count: usize) -> Option<usize> {
     let skipped = count.min(bytes.len());
     *bytes = &bytes[skipped..];
@@ -171,8 +172,9 @@ pub struct Conversation {
 }
 
 impl Conversation {
-    /// Adds bytes of the client. Returns whether they *open* a request that is the only one in
-    /// progress: they bring its version, before which no server can act on it.
+    /// Adds bytes from the client. Returns whether they *open* a request while no other is in
+    /// progress. The bytes that contain the HTTP version open a request, because no server can act
+    /// on it before then.
     pub fn add_request(&mut self, bytes: &[u8]) -> bool {
         if self.is_lost {
             return false;

@@ -100,7 +100,7 @@ fn url_passwords(value: &str) -> Vec<String> {
         }
 
         if password.len() < MIN_MASKED_LEN {
-            // A short password is only recognized in its place.
+            // A short password could occur by chance, so it is masked only with its surroundings.
             found.push(format!("://{user}:{password}@"));
         } else {
             // A program may print the URL as it is, or send the decoded password.

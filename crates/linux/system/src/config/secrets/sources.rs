@@ -63,7 +63,7 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
     public.extend(compose_files(&system.file).map(|path| text_of(Path::new(path))));
     found.retain(|(_, secret)| !is_word(secret) || !public.contains(secret));
 
-    // A value keeps its first name, which saved signatures may have.
+    // Skip values that are masked already. Renaming one could change a saved case's signature.
     let mut known = BTreeSet::from_iter(unlisted(system).into_iter().map(|(_, secret)| secret));
     known.extend(system.passed.values().chain(system.composed.secrets.values()).cloned());
 
@@ -77,7 +77,8 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
 }
 
 /// Returns the secrets among the variables of `tribunal test -- COMMAND`, and in the env files of
-/// its directory. Nobody has listed any, so a value that looks generated counts under any name.
+/// its directory. Such a test has no list of secrets, so a value that looks like a generated token
+/// is masked whatever its variable is called.
 pub(crate) fn of_environment(variables: &BTreeMap<OsString, OsString>) -> Vec<(String, String)> {
     let text = |text: &OsString| text.to_string_lossy().into_owned();
     let mut all = Vec::from_iter(variables.iter().map(|(name, value)| (text(name), text(value))));
@@ -101,7 +102,8 @@ pub(crate) fn of_environment(variables: &BTreeMap<OsString, OsString>) -> Vec<(S
     found
 }
 
-/// Returns the secrets in a variable. One that only has a secret's name is left out.
+/// Returns the secrets in a variable. An ordinary setting whose name merely suggests a secret, such
+/// as `MAX_TOKENS=100000`, is left out.
 fn in_variable(name: &str, value: &str) -> Vec<(String, String)> {
     let mut found = of_variable(name, value);
     found.retain(|(_, secret)| secret != value || !is_setting(name, value));

@@ -1,8 +1,8 @@
 //! Finds the credentials in requests and replies, so that reports and saved files can mask them.
 //!
-//! They are each cookie, each `Authorization`, and each header or field whose name suggests a
-//! password or a token. A `key` alone does not: that is usually an idempotency key, which a story
-//! must show.
+//! The credentials are all cookies, all `Authorization` headers, and each header or field whose
+//! name suggests a password or a token. The bare name `key` does not count: it is usually an
+//! idempotency key, which a report must show.
 
 use super::Exchange;
 use super::message::{Destination, Field, Request, Response, json_fields};
@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 use wire::http::{self, Connection};
 use wire::names::is_http_credential;
 
-/// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
+/// The length of the shortest credential that is masked. Shorter values also occur by chance. A
+/// report still hides one that follows a name such as `password`.
 const MIN_LEN: usize = 6;
 /// The start of each of the [`placeholders`].
 const PLACEHOLDER: &str = "$CREDENTIAL_";
@@ -38,7 +39,7 @@ pub(crate) fn of_response(response: &Response) -> Vec<String> {
     select(&response.headers.0, json_fields(&response.text), response.cookies())
 }
 
-/// Returns those in what a command has sent and read on a connection.
+/// Returns the credentials in the HTTP traffic of one connection.
 pub(crate) fn of_transcript(Transcript { sent, read, .. }: &Transcript) -> Vec<String> {
     let to = Destination { machine: String::new(), port: 0 };
     let requests = Connection::default().add(sent).unwrap_or_default().into_iter();
@@ -48,7 +49,7 @@ pub(crate) fn of_transcript(Transcript { sent, read, .. }: &Transcript) -> Vec<S
     sent.chain(responses.flat_map(|frame| of_response(&Response::new(&frame)))).collect()
 }
 
-/// Returns those in an output, whatever its format, apart from the names that stand for others.
+/// Returns the credentials in a command's output of any format, except the [`placeholders`].
 pub(crate) fn of_output(text: &str) -> Vec<String> {
     let values = serial_oracle::named_values(text).into_iter();
     let fields = values.filter(|(_, value)| !value.starts_with(PLACEHOLDER));
@@ -92,10 +93,12 @@ fn is_secret(field: &Field) -> bool {
     is_http_credential(&field.name)
 }
 
-/// Returns the names that stand for credentials in the outputs that the oracle compares.
+/// Returns the placeholders, such as `$CREDENTIAL_b`, that replace credentials in the outputs that
+/// the oracle compares.
 ///
-/// Each has its own, so that one user's token does not pass for another's. A run's `live` token has
-/// the name of the recorded one, so that runs with different seeds agree.
+/// Each credential has its own placeholder, so that two users' tokens stay distinct. `live` maps a
+/// recorded token to the one that this run got instead. The placeholder depends only on the
+/// recorded token, so that runs with different seeds agree.
 pub(crate) fn placeholders(recorded: &[String], live: &Replacements) -> Replacements {
     let mut names = Replacements::default();
     for (number, credential) in (1_u32..).zip(recorded) {

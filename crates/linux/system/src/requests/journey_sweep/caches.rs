@@ -1,9 +1,15 @@
 //! Races a scene's reads with its write, to find a cache that stays stale.
 //!
-//! That happens in two ways. A write clears the cache before its commit, and a read refills it in
-//! between. Or a read misses, and stores what it has fetched after a write has cleared the cache.
-//! The second needs a cold cache, and thus another scene. So it is tried only if the runs show a
-//! cache: after the write, a second round of reads asks the stores less than the first.
+//! A cache can stay stale in two ways:
+//!
+//! 1. A write clears the cache before its commit, and a read refills it in between.
+//! 2. A read misses, and stores the old value after a write has cleared the cache.
+//!
+//! The second race needs a cold cache, and so a separate scene. It is tried only if there is
+//! evidence of a cache: after the write, a second round of reads sends fewer requests to the stores
+//! than the first round does.
+//!
+//! [`passes`](super::passes) defines *scene*, *own write* and *hold*.
 
 use super::passes::{PlannedCase, at_steps, commits};
 use super::scenes::{Scene, Scenes, journey};
@@ -12,7 +18,7 @@ use crate::sweep::deviation::Deviation::{Hold, HoldReply};
 use crate::sweep::steps;
 use service::Service;
 
-/// The most misses of the reads that are held.
+/// The most cache misses whose replies are held in one scene.
 const MAX_MISSES: usize = 8;
 
 /// Plans both kinds of races for a scene's own write.

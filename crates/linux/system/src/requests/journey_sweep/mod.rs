@@ -46,11 +46,11 @@ use world::Seed;
 /// The parts of the first pass, in their order. Each visits all scenes.
 #[derive(Clone, Copy)]
 enum Round {
-    /// The write alone, if a read shows it. So each write gets some cases early.
+    /// The write alone, if a read shows its effect. This gives each such write some cases early.
     Own,
     /// The write with the reads, with refused requests, and with later writes.
     Later,
-    /// The write with the earlier ones in whose scenes it does not succeed.
+    /// The write with each earlier write, unless the pair already races in the earlier scene.
     Earlier,
 }
 
@@ -67,10 +67,10 @@ pub(crate) struct JourneySweep {
     jobs: usize,
 }
 
-/// A part of the plan that is made at once.
+/// A part of the plan that is computed as a unit.
 #[derive(Default)]
 struct Stage {
-    /// The partners that it has found.
+    /// The partners that were found while this stage was planned.
     partners: Vec<Partner>,
     cases: Vec<PlannedCase>,
 }
@@ -208,7 +208,7 @@ impl JourneySweep {
         })
     }
 
-    /// Returns the case at a position, or as the error the number of planned cases.
+    /// Returns the case at a position. If the plan is shorter, the error is its number of cases.
     fn planned(&self, service: &Service, position: u64) -> Result<&PlannedCase, u64> {
         let first = self.plan_until(service, position);
         if position < first {

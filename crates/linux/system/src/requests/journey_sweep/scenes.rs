@@ -26,12 +26,13 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// A request that the script saw refused is tried in this many scenes before its own moment, and
-/// in this many after it. An earlier write usually causes the refusal, as by taking the last seat.
+/// The number of scenes before its place in the script in which a refused request is tried. An
+/// earlier write usually causes the refusal, for example by taking the last seat.
 const SCENES_BEFORE_REFUSAL: usize = 10;
+/// The number of scenes after its place in the script in which a refused request is tried.
 const SCENES_AFTER_REFUSAL: usize = 2;
 
-/// A write, as it has succeeded in one scene.
+/// A write that succeeds in a scene, with what it does there.
 pub(super) struct Write {
     pub(super) index: usize,
     pub(super) is_visible: bool,
@@ -42,8 +43,8 @@ pub(super) struct Write {
 /// A scene that can be tested.
 pub(super) struct Scene {
     pub(super) own: Write,
-    /// Writes that have run once already. A second copy may take another path, such as an update in
-    /// place of an insert, so two further copies overlap.
+    /// Writes that have already run once, and are raced against a copy of themselves. A second run
+    /// may take another code path, such as an update in place of an insert.
     pub(super) repeated: Vec<Arc<TracedCall>>,
     /// The idle system at this moment.
     pub(super) baseline: Baseline,
@@ -55,7 +56,7 @@ pub(super) struct Scene {
 
 /// The reason why a write is not tested.
 pub(super) enum Obstacle {
-    /// It does not get its recorded status.
+    /// The replayed write gets a different HTTP status than the script did.
     NotReplayed(String),
     /// The serial runs of its scene fail, or disagree.
     NoModel(String),
@@ -63,7 +64,7 @@ pub(super) enum Obstacle {
 
 /// A write that succeeds in the scene of another.
 pub(super) struct Partner {
-    /// The index of that other write.
+    /// The index of the scene's own write.
     pub(super) scene: usize,
     pub(super) write: Write,
 }
@@ -76,15 +77,16 @@ pub(super) struct Scenes {
 }
 
 impl Write {
-    /// Returns whether it can interfere with another write. A login that only reads cannot. A link
-    /// (a GET that redirects) can even without a commit, because it may put old data in a cache.
+    /// Returns whether this write can interfere with another. A login that only reads cannot. A
+    /// *link*, a GET that redirects, can do so even without a commit, because it may put old data
+    /// in a cache.
     pub(super) fn has_effect(&self) -> bool {
         self.is_visible || self.traced.has_commit() || journey().is_link(self.index)
     }
 }
 
 impl Scene {
-    /// Selects its own partners among those of all scenes.
+    /// Returns this scene's partners, out of those of all scenes.
     pub(super) fn partners<'a>(&self, all: &[&'a Partner]) -> impl Iterator<Item = &'a Write> {
         all.iter().filter(|partner| partner.scene == self.own.index).map(|partner| &partner.write)
     }

@@ -1,7 +1,8 @@
 //! Reports what a campaign has done with each write of a journey, and what it has left out.
 //!
-//! A write that was not tested makes a pass unknown, unless `allow_unchecked` names it. One
-//! that no read shows is only listed, because nearly every journey has such a write: its login.
+//! A write that was not tested turns a pass into an unknown verdict, unless `allow_unchecked` names
+//! the write. A write whose effect no read shows is only listed in the table, because nearly every
+//! journey has one: its login.
 //!
 //! [`passes`](super::passes) defines *scene*, *partner* and *first pass*.
 
@@ -29,10 +30,11 @@ struct Row {
 /// How far a campaign has got with a write.
 #[derive(Clone, Copy, PartialEq)]
 enum Reach {
-    /// Some of its own cases have not run.
+    /// Some of the cases that test the write alone have not run.
     None,
-    /// Those have, but not the whole first pass.
+    /// The cases that test the write alone have run, but the first pass is not complete.
     Own,
+    /// The whole first pass has run.
     All,
 }
 
@@ -300,7 +302,8 @@ fn ranges(numbers: &[usize]) -> String {
     if numbers.is_empty() { "none".to_owned() } else { Vec::from_iter(runs).join(", ") }
 }
 
-/// Says how far the campaign has got. The first pass has no `length` until all of it is planned.
+/// Formats the line that says how far the campaign has got. `length` is the number of cases in the
+/// first pass, or `None` until all of that pass is planned.
 fn swept(sweep: &JourneySweep, length: Option<u64>, tallies: &Tallies) -> String {
     let share = |done: u64, all: u64| {
         if done < all { format!("{done} of {all}") } else { format!("all {all}") }

@@ -5,9 +5,12 @@
 //! *serial run* makes them one at a time without faults. The *oracle* later accepts a case if some
 //! serial run explains its log.
 //!
-//! This file decides which commands run, and when. After the faults, it reads the state at once and
-//! minutes later. Then it repeats a request, to find a lock or a key that a fault has left behind.
-//! `perform` runs one command, and classifies its result. A journey has `record`, `replay` and
+//! This file decides which commands run, and when. After the faults, it reads the state once the
+//! system has settled, and again minutes later, which is the *late reading*. It also repeats a
+//! request, to find a lock or a key that a fault has left behind. A *patient run* repeats a failing
+//! case with longer waits and more attempts before it is reported.
+//!
+//! `perform` runs one command, and classifies its result. A journey uses `record`, `replay` and
 //! `send` instead.
 
 mod perform;
@@ -28,12 +31,14 @@ use std::future::pending;
 use std::time::Duration;
 use world::parts::nanos;
 
-/// The attempts at a command after the faults. Each may find one dead connection of a pool. The
-/// state always gets the larger number, because reading it changes nothing.
+/// The number of attempts at a repeated request. Each attempt may hit one dead connection of a
+/// pool.
 const ATTEMPTS: usize = 2;
-/// The attempts in a patient run, which repeats a case with more time before it is reported.
+/// The number of attempts in a patient run. Reading the state gets this many in any run, because it
+/// changes nothing.
 const PATIENT_ATTEMPTS: usize = 12;
-/// The attempts at a late reading. They outlast a restart that the wait before it has throttled.
+/// The number of attempts at a late reading. They must outlast a restart that was throttled during
+/// the wait before the reading.
 const LATE_ATTEMPTS: usize = 24;
 /// The pause between two attempts.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -48,8 +53,9 @@ pub(crate) struct Requester<'a> {
 }
 
 impl Requester<'_> {
-    /// Keeps writes whole until a case makes its first request, because serial runs share its
-    /// setup. The run that prepares disks stays as it was, because old cases use those disks too.
+    /// Stops the network from splitting writes until a case makes its first request, because serial
+    /// runs share the case's setup. Old saved cases keep the splitting, and so does the run that
+    /// prepares the disks, which those cases use too.
     pub(crate) fn keep_setup_whole(self) {
         let driver = self.run.driver;
         if !driver.requests().is_old_case() && !driver.preparation().only_prepares() {
@@ -64,8 +70,8 @@ impl Requester<'_> {
         }
     }
 
-    /// Reads the state, so that servers load their code once for all cases. Only concurrent
-    /// requests reach several workers.
+    /// Reads the state, so that servers load their code once for all cases. It does so first alone
+    /// and then concurrently, because only concurrent requests reach several workers.
     pub(crate) async fn warm_up(self) {
         self.run.driver.commands().take_role(Role::Setup);
         for count in [1, self.run.workload.clients()] {
@@ -117,8 +123,9 @@ impl Requester<'_> {
     pub(crate) async fn run_serially(self, Serial { order, wait, late, variant }: Serial) {
         let driver = self.run.driver;
 
-        // A server that mishandles a request in two pieces would fail with some seeds only. Cases
-        // should find that, but the runs that they are compared with must be reliable.
+        // A server that mishandles a request that arrives in two pieces would fail with some seeds
+        // only. Cases should find that bug, but the serial runs that they are compared with must be
+        // reliable.
         driver.requests().split_writes(false);
         driver.requests().settle(SHIFT * variant).await;
 
@@ -154,7 +161,7 @@ impl Requester<'_> {
         self.insist(Part::State).await;
     }
 
-    /// Reads the settled state. After a fault, this also repeats a request, and reads it again.
+    /// Reads the settled state. After a fault, also repeats a request, and reads the state again.
     /// Returns the number of requests that the run has made.
     pub(crate) async fn finish(self) -> u16 {
         let driver = self.run.driver;
@@ -169,8 +176,9 @@ impl Requester<'_> {
             self.insist(Part::State).await;
             repeats.extend(self.request_to_repeat(&log));
 
-            // No real caller makes that repeat, so it must not repair what the late reading would
-            // show. A patient run has waited for longer before the reading above.
+            // No real caller would make this repeat, so take the late reading first, before the
+            // repeat can repair anything. A patient run has already waited longer before the
+            // reading above.
             let handle = driver.requests();
             if let Some(at) =
                 late_time.take_if(|_| !handle.has_old_ending() && !handle.is_patient())
@@ -213,7 +221,8 @@ impl Requester<'_> {
             return None;
         }
 
-        // A patient run has already waited for longer, and its repeat is still to come.
+        // A patient run has already waited longer and has yet to make its repeat, so count from
+        // now.
         let since = if handle.is_patient() { driver.now() } else { driver.recovery().healed_at() };
         Some(since + self.requests.late_wait)
     }
@@ -227,9 +236,11 @@ impl Requester<'_> {
             .collect()
     }
 
-    /// Chooses the request that has most likely left something behind: the first with an unknown
-    /// outcome, or else the last one, if there was a fault. After a race, it is a journey's link,
-    /// whose target may have gone stale.
+    /// Chooses the request that has most likely left something behind. In order of preference:
+    ///
+    /// 1. The first request with an unknown outcome.
+    /// 2. The last request, if there was a fault.
+    /// 3. A journey's *link*, a GET that redirects, because a race may have made its target stale.
     fn request_to_repeat(self, log: &[Entry]) -> Option<usize> {
         let last = log.iter().rev().find_map(|entry| entry.part.request())?;
         let has_had_fault = self.run.driver.faults().has_injected();
@@ -264,7 +275,8 @@ impl Requester<'_> {
         usual + driver.recovery().dead_connections(elapsed)
     }
 
-    /// Runs a command until it is answered, or has had its attempts. Returns whether it was.
+    /// Retries a command until it is answered or has used all its attempts, and logs the last
+    /// attempt. Returns whether it was answered.
     async fn insist(self, part: Part) -> bool {
         let driver = self.run.driver;
         let began = driver.now();
@@ -281,8 +293,8 @@ impl Requester<'_> {
                 return is_answered;
             }
 
-            // The failed attempt may have taken effect, so the oracle must know of it. Allowing
-            // that for each attempt would take too many serial runs.
+            // The failed attempt may have taken effect, so the oracle must know of it. Only the
+            // first is logged, because each further one would require more serial runs.
             if attempt == 1
                 && let Some(index) = part.request()
             {

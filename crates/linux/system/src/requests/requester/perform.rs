@@ -2,7 +2,8 @@
 //! or unknown.
 //!
 //! The outcome follows from the HTTP statuses that the command has read, and from its exit status.
-//! The reply also records whether a fault can have hit it, because the oracle excuses more then.
+//! The reply also records whether it follows a fault, in which case the oracle accepts more
+//! results. The *oracle* compares the replies of a case with those of serial runs without faults.
 
 use super::send::TIMEOUT;
 use super::{Requester, Scene};
@@ -17,7 +18,8 @@ use std::process::Output;
 use tokio::time::sleep;
 use wire::http::{self, Frame};
 
-/// More characters of a reply than a story shows. Masking the rest would only take time.
+/// The number of a reply's characters that are masked for the report. A report shows fewer, so
+/// masking the rest would only take time.
 const MAX_SHOWN: usize = 16 << 10;
 /// The most bytes that a command may print.
 const MAX_OUTPUT: usize = 1 << 20;
@@ -58,7 +60,7 @@ impl Requester<'_> {
         };
         reply.follows_fault = driver.requests().has_had_fault();
 
-        // An unfamiliar shape does not mean an error for a journey's reads. They show errors by
+        // A reply's shape can reveal an error, but not for a journey's reads. Those show errors by
         // their statuses, and their shape also changes whenever a write is half done.
         let has_only_reads =
             part.is_state() && self.requests.is_journey && self.run.workload.state.is_none();
@@ -88,8 +90,9 @@ impl Requester<'_> {
         }
     }
 
-    /// Returns whether the oracle takes an acknowledged reply for an error. A GraphQL server, for
-    /// example, reports a dead connection in a 200, and that deserves another attempt too.
+    /// Returns whether a successful reply has a shape that the oracle classifies as an error. A
+    /// GraphQL server, for example, reports a dead connection with status 200, and such a request
+    /// should be retried too.
     fn has_error_shape(self, name: &str, reply: &Reply) -> bool {
         if reply.outcome != Outcome::Acknowledged || !reply.follows_fault {
             return false;
@@ -238,7 +241,7 @@ impl Requester<'_> {
 ///
 /// `responses` has an item for each HTTP request, which is `None` if its response is incomplete.
 fn reply_of(output: &Output, mut responses: Vec<Option<Frame>>) -> Reply {
-    // A challenge for credentials is no answer if another request follows it.
+    // Ignore a 401 that another request follows: it only asked the client for credentials.
     let last = responses.pop();
     responses.retain(|response| response.as_ref().is_none_or(|response| response.status != 401));
     responses.extend(last);

@@ -1,8 +1,9 @@
 //! Runs the script of a journey, and records its HTTP requests.
 //!
-//! Only the first run does this. The script runs on a client's machine, whose links are tapped, so
-//! any client works without a proxy. The taps give the order of requests across connections.
-//! Whatever keeps the script from making a test ends the run as unknown, with a remedy.
+//! Only the first run, which has no faults, records. The script runs on a client's machine, whose
+//! links are *tapped*: the harness sees all that is sent on them. So any HTTP client works without
+//! a proxy, and requests are ordered across connections. If the recording cannot be used as a test,
+//! the run ends with an unknown verdict and a remedy.
 
 use super::Requester;
 use crate::requests::journey::message::{Destination, MAX_BYTES, Request, Response};
@@ -21,14 +22,15 @@ use wire::http::{Connection, Frame};
 const MAX_REQUESTS: usize = 1000;
 /// The client on whose machine the script runs.
 const CLIENT: u16 = 0;
-/// How much sooner the script times out than the whole first run, whose message helps less.
+/// How much earlier the script times out than the whole first run, so that the user gets the
+/// script's more specific message.
 const TIMEOUT_LEAD: Duration = Duration::from_millis(2);
 
 /// What the script has sent so far.
 #[derive(Default)]
 struct Recorder {
     connections: BTreeMap<u64, Connection>,
-    /// The destination of each connection without a request, which has some other protocol.
+    /// The destination of each connection that has carried no HTTP request so far.
     foreign: BTreeMap<u64, Destination>,
     requests: Vec<SentRequest>,
     byte_count: usize,
@@ -78,7 +80,7 @@ impl Requester<'_> {
         Journey::new(exchanges, omissions)?.keep(self.requests, self.run.workload)
     }
 
-    /// Runs the script to its end, and passes on what it sends.
+    /// Runs the script to its end, and feeds the bytes that it sends to `recorder`.
     async fn run_tapped(self, script: &str, recorder: &mut Recorder) -> Result<Recorded, String> {
         let Run { driver, machines, system, .. } = self.run;
         let network = driver.network();
@@ -91,7 +93,8 @@ impl Requester<'_> {
             loop {
                 let sent = network.sent_by(CLIENT).await;
                 let Some(to) = self.destination(sent.to) else { continue };
-                // On an even stream, the script answers a machine, as for a webhook.
+                // Even streams flow toward the end that connected. Here the script is answering a
+                // connection that a machine opened, such as a webhook.
                 if sent.stream % 2 == 0 {
                     continue;
                 }
@@ -142,7 +145,8 @@ impl Requester<'_> {
         }
         let mut text = format!("the journey fails with {}", describe_output(&output));
 
-        // A script may expect the first refusal, and then the last one has probably ended it.
+        // Show the first and the last refusal. The script may have expected the first, in which
+        // case the last is the likelier cause of its failure.
         let mut refused = exchanges.iter().filter(|exchange| exchange.response.status >= 400);
         for (label, exchange) in [("refused", refused.next()), ("last", refused.next_back())] {
             let Some(Exchange { request, response, .. }) = exchange else { continue };

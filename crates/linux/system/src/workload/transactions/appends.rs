@@ -1,7 +1,7 @@
 //! Finds the committed appends that a final read lacks.
 //!
-//! Only the levels with real time forbid that by themselves. At any other, a checker simply orders
-//! the read before the append, so a database that forgets its commits would pass.
+//! Only isolation levels with real-time order forbid such a read. At any other level, the checker
+//! can order the read before the append, so a database that forgets its commits would pass.
 
 use crate::history::History;
 use serde_json::Value;

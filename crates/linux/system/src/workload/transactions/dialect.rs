@@ -31,7 +31,7 @@ const UNREADABLE: &str = "the statements of `run` cannot be read on the network,
 pub(in crate::workload) struct Dialect {
     /// What it prints for a list that does not exist, such as `NULL`.
     missing: String,
-    /// The words that it prints to standard error although all is well.
+    /// The words that it prints to standard error during a successful transaction.
     remarks: Vec<String>,
     /// Whether its statements can be read on the network, unlike with TLS.
     is_readable: bool,
@@ -76,7 +76,8 @@ impl Dialect {
         Ok(dialect)
     }
 
-    /// Returns whether a transaction has certainly not committed.
+    /// Returns whether a transaction has certainly not committed: the client has failed, and its
+    /// readable traffic shows that it never sent the marker that precedes `COMMIT`.
     pub(super) fn is_aborted(&self, ended: &Ended) -> bool {
         self.is_readable && !ended.output.status.success() && !sql::has_sent_commit(&ended.sent)
     }
@@ -85,7 +86,7 @@ impl Dialect {
     /// the client.
     pub(super) fn lists(&self, ended: &Ended, reads: usize) -> Result<Vec<Vec<i64>>, String> {
         let outputs = sql::outputs_of_reads(&String::from_utf8_lossy(&ended.output.stdout));
-        // A warning may say that the commit is not what it seems.
+        // An unusual warning on standard error may mean that the transaction did not really commit.
         let is_usual = ended.remarks().words == self.remarks;
         let Some(outputs) = outputs.filter(|outputs| outputs.len() == reads && is_usual) else {
             return Err(format!("{}, unlike a success", ended.printed()));
@@ -166,7 +167,8 @@ async fn first_commit(run: &Run<'_>) -> Result<FirstCommit, String> {
     }
 }
 
-/// Checks that the client stops at an error. Otherwise a failed commit would look like any other.
+/// Checks that the client stops at an error. Otherwise a failed commit would look like a successful
+/// one.
 async fn check_mistake(run: &Run<'_>, server: NodeId) -> Result<(), String> {
     let ended = run.execute_sql(None, server, &Sql::with_mistake()).await;
     let has_stopped = |ended: Ended| {

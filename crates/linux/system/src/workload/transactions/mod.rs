@@ -5,10 +5,14 @@
 //! - `dialect`: checks before the faults that those results can be trusted
 //! - `appends`: finds the committed appends that a final read lacks
 //!
-//! The samples show that the client stops at its first error. So a transaction has committed if the
-//! client has printed the marker after `COMMIT`. It has certainly not if the client has ended
-//! without sending the marker ahead of `COMMIT`. The output cannot show that, because a client may
-//! send ahead, or print nothing after an error. Any other outcome is unknown.
+//! A *marker* is a statement that selects a constant, and one stands on each side of `COMMIT`.
+//! `dialect` has checked that the client stops at its first error, so the outcome is:
+//!
+//! - *committed* if the client has printed the marker after `COMMIT`.
+//! - *aborted* if the client has failed without sending the marker before `COMMIT`. This is read
+//!   from its traffic and not from its output, because a client may send statements ahead, or print
+//!   nothing after an error.
+//! - *unknown* otherwise.
 
 pub(super) mod appends;
 mod dialect;
@@ -37,7 +41,8 @@ use tokio::time::sleep;
 /// How long a transaction may take, unless the file has a `call_timeout`. It may wait for locks,
 /// and servers commonly look for a deadlock only after a second.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// A final read has a step for every list, and gets that time for each so many of them.
+/// The number of steps that get one timeout. A final read has a step for every list, so its limit
+/// is a multiple of the timeout.
 const STEPS_PER_TIMEOUT: usize = 20;
 /// The function of a transaction in the history.
 const FUNCTION: &str = "txn";
@@ -124,7 +129,8 @@ impl Run<'_> {
             Err(error) => return self.driver.refuse(format!("no pipe for SQL: {error}")).await,
         };
 
-        // The reader stays open here, so no write fails. At worst, nobody reads it.
+        // This function keeps the read end open, so a write cannot fail even if the client has
+        // exited.
         let feed = async {
             _ = writer.write_all(sql.head.as_bytes()).await;
             if !sql.pause.is_zero() {

@@ -22,7 +22,8 @@ pub(super) struct Sql {
     pub(super) steps: usize,
 }
 
-/// Ends a statement as its line does. The semicolon gets a line of its own, in case of a comment.
+/// Ends a statement with a semicolon. If the text may end in a `--` comment, the semicolon goes on
+/// a line of its own.
 fn statement(text: &str) -> String {
     let text = text.trim().trim_end_matches(';');
     if text.contains("--") { format!("{text}\n;\n") } else { format!("{text};\n") }
@@ -68,7 +69,7 @@ fn has_marker(bytes: &[u8], marker: &str) -> bool {
     String::from_utf8_lossy(bytes).contains(marker)
 }
 
-/// Returns whether a client has sent the marker ahead of `COMMIT`, as far as its bytes show.
+/// Returns whether the bytes that a client has sent contain the marker that precedes `COMMIT`.
 pub(super) fn has_sent_commit(sent: &[Vec<u8>]) -> bool {
     sent.iter().any(|bytes| has_marker(bytes, COMMITTING))
 }
@@ -77,7 +78,8 @@ pub(super) fn has_passed_commit(stdout: &[u8]) -> bool {
     has_marker(stdout, COMMITTED)
 }
 
-/// Returns what each read has printed. Returns `None` unless each marker has a line to itself.
+/// Returns what each read has printed. Returns `None` if the markers are unbalanced, or if the
+/// marker after `COMMIT` is missing. A marker counts only on a line of its own.
 pub(super) fn outputs_of_reads(stdout: &str) -> Option<Vec<String>> {
     let mut outputs = Vec::new();
     let mut open: Option<Vec<&str>> = None;

@@ -10,16 +10,20 @@ use std::time::Duration;
 
 /// The number of lists from which a transaction picks.
 const LISTS_IN_USE: u64 = 3;
-/// The number of lines after which one of those is replaced.
+/// The number of plan lines after which the oldest list in use is replaced by a new one.
 const LINES_PER_LIST: u64 = 3;
-/// The numbers of steps. Two suffice for most anomalies, and each further one invites an abort.
+/// The lengths from which a transaction draws its number of steps. Two steps suffice for most
+/// anomalies, and longer transactions abort more often.
 const LENGTHS: [u64; 5] = [2, 2, 2, 3, 4];
-/// An update has one append. One in this many of its other steps is an append too.
+/// An update always has one append. Each of its other steps is an append with a chance of 1 in this
+/// number, and otherwise a read.
 const FURTHER_APPEND_ONE_IN: u64 = 6;
-/// A step's value is this times its line's number, plus its position.
+/// The range of values that each plan line owns, which makes appended values unique: line 7 appends
+/// 71 in its first step, and 72 in its second.
 const VALUES_PER_LINE: u64 = 10;
 /// Many anomalies need a transaction that outlasts others, so some wait after their first step.
 const PAUSE: Duration = Duration::from_millis(300);
+/// A transaction gets the `PAUSE` with a chance of 1 in this number.
 const PAUSE_ONE_IN: u64 = 4;
 
 /// One step of a transaction.
