@@ -1,4 +1,5 @@
-//! A case as a fork server receives it, and that server's connection to the engine.
+//! Defines a job, which is a case as a fork server receives it, and the server's connection to the
+//! engine.
 
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Reply, Request, Snapshots};
@@ -77,7 +78,8 @@ impl Job {
         let deadlines = match course {
             // A rerun with other waits may cover minutes of virtual time.
             _ if attempt.patience != Patience::None => MAX_DEADLINES.into(),
-            // Its length is not known yet. If it is too slow, it runs again as planned.
+            // The scheduler decides the case's length during the run. If that run times out, the
+            // case runs again as a planned one.
             Course::Scheduled(..) => 1,
             // More of the service's timers fire during a long fault period.
             _ => case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs(),

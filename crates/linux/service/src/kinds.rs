@@ -14,10 +14,11 @@ pub const LATENCY: &str = "latency";
 /// The fault kinds that can be injected into any service.
 pub const KINDS: Faults = ALL_KINDS.without(Faults::SERVICE).without(DESTRUCTIVE);
 
-/// Those, the kinds that only services have, and those that need `may_lose`.
+/// All fault kinds that services support: [`KINDS`], those that only services have, and those that
+/// need `may_lose`.
 pub const ALL_KINDS: Faults = SERVICE_KINDS;
 
-/// The fault kinds with which programs resolve names through DNS.
+/// The fault kinds that make programs resolve names through DNS.
 pub const NAME_FAULTS: Faults = Faults::of_service(&[ServiceKind::Dns, ServiceKind::NewAddress]);
 
 /// The fault kinds that deliver a request again.

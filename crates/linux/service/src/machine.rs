@@ -184,8 +184,9 @@ impl Machine {
         self.shared.allow_losses(self.id, count);
     }
 
-    /// Says how to remove one of the machines with this one's name from their cluster. Some cases
-    /// then replace a member, with the fault `replace`. Call this before the clients start.
+    /// Registers the function that removes a member from the cluster of the machines with this
+    /// name. Some cases then replace a member, with the fault `replace`. Call this before the
+    /// clients start.
     ///
     /// `leave` is called again until it succeeds, so it must be safe to repeat. Each attempt gets
     /// 30 s. The member may exit from the first attempt on, and is stopped after the last. It stays
@@ -199,8 +200,9 @@ impl Machine {
         self.shared.on_change(self.id, ChangeKind::Leave, leave);
     }
 
-    /// Says how to add a member that has [left](Self::on_leave). Once `join` has succeeded, the
-    /// machine starts on its initial disk, and [`has_joined`](Self::has_joined) is true.
+    /// Registers the function that adds a member that has [left](Self::on_leave). Once `join` has
+    /// succeeded, the machine starts on its initial disk, and [`has_joined`](Self::has_joined) is
+    /// true.
     pub fn on_join<F, Fut>(&self, join: F)
     where
         F: Fn(MemberChange) -> Fut + Send + Sync + 'static,
@@ -218,7 +220,7 @@ impl Machine {
     }
 
     /// Returns whether the machine stays down for good, as [`may_lose`](Self::may_lose) allows, or
-    /// has [left](Self::on_leave). Waits for such a machine to get ready end at once.
+    /// has [left](Self::on_leave). Waiting for such a machine to become ready returns immediately.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.shared.is_lost(self.id)

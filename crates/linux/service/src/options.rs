@@ -34,8 +34,8 @@ pub struct Options {
     pub allow_caught_panics: bool,
     /// Whether nodes always run on tokio's multi-thread runtime.
     pub multi_thread: bool,
-    /// Whether `multi_thread` also applies if it is `false`. Otherwise half of the cases have that
-    /// runtime.
+    /// Whether the test has chosen a runtime, so that `multi_thread = false` means single-threaded.
+    /// Otherwise half of the cases use the multi-thread runtime.
     pub has_flavor: bool,
     /// The states in which a power loss or a failed sync can leave a disk.
     pub disk: DiskModel,
@@ -64,7 +64,7 @@ pub struct Options {
     pub name_server: bool,
     /// The most runs with which a failure is shrunk. If set, the time limit is generous.
     pub shrink_runs: Option<u64>,
-    /// The kind of clients. Only a `tribunal.toml` has other ones than closures.
+    /// The kind of clients. They are closures unless the trial comes from a `tribunal.toml`.
     #[doc(hidden)]
     pub client_kind: ClientKind,
     /// The names and values of the shell's variables that a system gets.
@@ -73,32 +73,33 @@ pub struct Options {
     /// Further values to mask, with their names.
     #[doc(hidden)]
     pub secrets: &'static [(&'static str, &'static str)],
-    /// Those that the labels of cases before revision 2 do not mask.
+    /// Secrets that are left unmasked in the labels of cases saved before revision 2.
     #[doc(hidden)]
     pub newer_secrets: &'static [(&'static str, &'static str)],
-    /// The host names of a system's machines, which are no secret even if a variable has them.
+    /// The host names of a system's machines. They are never masked, even as a variable's value.
     #[doc(hidden)]
     pub hosts: &'static [&'static str],
     /// The names and values of further settings, of which a saved case has short hashes.
     #[doc(hidden)]
     pub hashed: &'static [(&'static str, &'static str)],
-    /// What the report should say about a system's configuration.
+    /// Notes on a system's configuration, for the report.
     #[doc(hidden)]
     pub notes: &'static [&'static str],
-    /// When the wall clocks start, in seconds since 1970, unless that is [`NOON`].
+    /// The start time of the wall clocks, in seconds since 1970. `None` means [`NOON`].
     #[doc(hidden)]
     pub date: Option<u64>,
     /// Whether a service has a dependency that only has to start.
     #[doc(hidden)]
     pub has_plain_dependency: bool,
-    /// Whether the first run goes on while it makes progress, and the cases' deadline follows it.
+    /// Whether the first run continues as long as it makes progress, and the cases' deadline is
+    /// derived from how long it took.
     #[doc(hidden)]
     pub adapts_deadline: bool,
     /// Whether the run ends once a system's disks are prepared.
     #[doc(hidden)]
     pub only_prepares: bool,
-    /// The index of each varied setting's value in that run, in the order of their declaration.
-    /// The remaining settings have their usual values.
+    /// The index of each varied setting's value in the run that prepares the disks, in the order of
+    /// declaration. The remaining settings have their usual values.
     pub(crate) prepared_values: &'static [usize],
     /// The date at which a prepared system has stopped. It overrides that of a case, whose clocks
     /// could otherwise go back.
@@ -115,23 +116,23 @@ pub struct Options {
     /// The names of the commands with which an operator acts on those machines.
     #[doc(hidden)]
     pub admin: &'static [&'static str],
-    /// The groups of machines whose writes to their disks get no cases of the sweep.
+    /// The groups of machines whose disk writes the systematic search skips.
     #[doc(hidden)]
     pub unswept_disks: &'static [&'static str],
     /// Whether the calls are transactions, which show little unless they overlap.
     #[doc(hidden)]
     pub has_transactions: bool,
-    /// Whether a system's calls can be swept.
+    /// Whether the systematic search can run on a system's calls.
     #[doc(hidden)]
     pub has_sweep: bool,
     /// Whether the test is a function without arguments or a command, and so has no machines.
     #[doc(hidden)]
     pub is_plain: bool,
-    /// Whether that is the command of `tribunal test -- COMMAND`, whose settings are flags.
+    /// Whether the test is the command of `tribunal test -- COMMAND`, whose settings are flags.
     #[doc(hidden)]
     pub is_command: bool,
-    /// Whether the body's source starts clients or a script. If it ends before that, it has a
-    /// mistake, and is not its own client.
+    /// Whether the body's source starts clients or a script. If so, a body that ends before
+    /// starting them has a mistake, and is not treated as a test without clients.
     #[doc(hidden)]
     pub expects_clients: bool,
 }
@@ -210,12 +211,14 @@ impl Options {
         self.requests.is_some_and(|requests| requests.is_journey)
     }
 
-    /// Returns whether a body that ends without clients is its own client.
+    /// Returns whether a body that ends without starting clients is a *solo* test, in which the
+    /// body itself acts as the only client.
     pub(crate) fn may_be_solo(&self) -> bool {
         !self.expects_clients && !self.client_kind.is_system()
     }
 
-    /// Returns the kinds of `available_during`. A client that crashes cannot get its answer.
+    /// Returns the fault kinds of `available_during`, except `client_crash`: a client that crashes
+    /// cannot receive its answer.
     pub(crate) fn available_kinds(&self) -> Faults {
         let kinds = parse_kinds(self.available_during, SERVICE_DEFAULT).unwrap_or_default();
         kinds.without(Faults::of(&[FaultKind::ClientCrash]))

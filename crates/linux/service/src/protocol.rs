@@ -17,14 +17,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 use world::Faults;
 
-/// What a run prints or writes as it goes.
+/// The output that a run prints or writes while it runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Shown {
-    /// Whether it prints the output of programs.
+    /// Whether to print the output of programs.
     pub(crate) echo: bool,
-    /// The machine whose programs' system calls it prints.
+    /// The machine whose programs' system calls are printed.
     pub(crate) strace: Option<String>,
-    /// The disk that it exports.
+    /// The disk to export.
     pub(crate) disk: Option<Disk>,
 }
 
@@ -44,20 +44,22 @@ pub(crate) enum Detail {
 /// What decides the course of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Course {
-    /// The case.
+    /// The run follows the case.
     Planned,
-    /// The scheduler. The run ends after this many of its decisions, if it gets that far. The
-    /// machines can idle for this long at an acceptable cost, and those without a list of their own
-    /// get only these kinds of faults.
+    /// The scheduler makes the decisions, within three limits that follow its brief. In order: the
+    /// number of decisions after which the run is cut short, how long the machines can idle at an
+    /// acceptable cost, and the fault kinds for machines without a list of their own.
     Scheduled(Brief, u32, Duration, Option<Faults>),
-    /// The case up to this time in nanoseconds, and then this seed.
+    /// The run follows the case up to a time in nanoseconds (the first field), and then continues
+    /// with another seed (the second).
     Branched(u64, u64),
 }
 
-/// Which of a case's runs this is. See `engine::reruns`.
+/// The settings that distinguish a rerun of a case from its first run. A *control* is a rerun
+/// without faults, for comparison. See `engine::reruns`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Attempt {
-    /// The kinds of scripted faults that do nothing. In a control, these are all.
+    /// The kinds of scripted faults to skip. A control skips all kinds.
     pub(crate) omitted: Faults,
     pub(crate) patience: Patience,
     /// The requests that a control makes instead of the case's calls.
@@ -66,11 +68,12 @@ pub(crate) struct Attempt {
     pub(crate) error_shapes: Vec<u64>,
     /// Whether the clients start after the shared start. See `engine::late_clients`.
     pub(crate) has_late_clients: bool,
-    /// Whether the run ends as soon as it knows whether it needs that. Such a run is cold.
+    /// Whether the run ends as soon as it knows whether it needs late clients. Such a run does not
+    /// start from a snapshot.
     pub(crate) only_starts: bool,
 }
 
-/// What a run does for a system that has not recovered at once.
+/// How a run treats a system that does not recover immediately.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) enum Patience {
     #[default]
@@ -87,9 +90,9 @@ pub(crate) enum Patience {
 /// The snapshots that a run leaves for later ones. Such a run may also start from one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Snapshots {
-    /// One, at the end of the shared start.
+    /// One snapshot, at the end of the startup that all cases share.
     Start,
-    /// As many as are worth their cost, before this time in nanoseconds.
+    /// As many snapshots as are worth their cost, up to this time in nanoseconds.
     Until(u64),
 }
 
@@ -102,7 +105,7 @@ pub(crate) struct Ran {
     pub(crate) liveness: Liveness,
     /// The results of `[requests]` and `state`.
     pub(crate) log: Vec<Entry>,
-    /// The faults and the holds that have struck.
+    /// The faults and holds (injected delays) that took effect.
     pub(crate) struck: Vec<String>,
     pub(crate) exchanges: Vec<Exchange>,
     /// See [`Traced::horizon`](explorer::engine::Traced::horizon).
@@ -160,8 +163,9 @@ pub(crate) struct ImageName {
 /// The first message to a fork server.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Opening {
-    /// Cases will follow. The prepared disks with these names, if any, are in this file. The
-    /// container images have these ids, and a prepared system resumes at this date.
+    /// Announces that cases will follow. The fields are the names and the file of the prepared
+    /// disks, if any, the id of each container image, and the date at which a prepared system
+    /// resumes.
     Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>, Option<u64>),
     /// Asks only for the recording of the journey with this name. The rest is as for `Serve`.
     Record {
@@ -192,12 +196,13 @@ pub struct Prepared {
     pub(crate) hashes: Vec<u64>,
     /// The settings that a system varies.
     pub(crate) varied: Vec<Varied>,
-    /// The names of those that may change a disk, although all disks have their usual values.
+    /// The names of the varied settings that may affect a disk, but for which every disk was
+    /// prepared with the usual value.
     pub unvaried: Vec<String>,
 }
 
 impl Prepared {
-    /// Returns what the steps have read on the host, unless one of their checks has failed.
+    /// Returns what the setup has read on the host, or `None` if one of its checks has failed.
     pub fn host_reads(&self) -> Option<&[(OsString, u8)]> {
         self.run.failures.is_empty().then_some(&self.run.host_reads)
     }

@@ -16,8 +16,9 @@ use std::marker::PhantomData;
 use std::time::Duration;
 use world::parts::{Breakage, LookupFault, Phase};
 
-/// How often [`Script::call_each`] tries one machine, and the time between two tries.
+/// How many times [`Script::call_each`] tries one machine.
 const TRIES: u32 = 20;
+/// The time between two of those tries.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// A client that the test function directs, and the history of all calls. [`Trial::script`] creates
@@ -334,7 +335,8 @@ impl Machine {
         self.disturb_lookups(LookupFault::Slow(by));
     }
 
-    /// Like [`fail_lookups`](Self::fail_lookups), but the names do not exist while it is down.
+    /// Like [`fail_lookups`](Self::fail_lookups), but the names do not exist while the machine is
+    /// down.
     pub fn hide_name_while_down(&self) {
         self.disturb_lookups(LookupFault::Vanish);
     }

@@ -30,7 +30,7 @@ use world::parts::ServiceKind;
 /// A search with fewer cases runs more, until a fault takes effect or it has run this many.
 const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
 
-/// The time limit of shrinking whose runs are limited.
+/// The time limit for shrinking when its number of runs is also limited.
 const SHRINK_TIME: Duration = Duration::from_secs(30 * 60);
 
 /// A service on its engine.
@@ -76,7 +76,8 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
+    /// Adds the reasons that `rules` returns to a report without a failure. Any such reason makes
+    /// the verdict unknown, as when no operation has succeeded.
     fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
         let totals = &self.totals();
 
@@ -132,7 +133,8 @@ impl<'a> Trials<'a> {
         Budget { seeds: seeds.unwrap_or(budget.seeds), ..budget.clone() }
     }
 
-    /// Fits a case to the test's machines. Of several ways, this prefers one that fails.
+    /// Fits a saved case to the test's current machines. If there are several ways, this prefers
+    /// one in which the case fails.
     ///
     /// The flag says whether one of the case's machines was renamed or removed. Returns `None` if
     /// the case needs no change.
@@ -150,7 +152,7 @@ impl<'a> Trials<'a> {
         self.fit(&case).map_or(case, |(fitted, _)| fitted)
     }
 
-    /// Masks the secrets in a case's signature, which earlier releases saved as it was.
+    /// Masks the secrets in a case's signature, which earlier releases saved unmasked.
     fn masked(&self, case: &SavedCase) -> SavedCase {
         let file = case.text.parse::<toml::Table>().unwrap_or_default();
         let signature = file.get("signature").and_then(toml::Value::as_str).unwrap_or_default();
@@ -254,7 +256,8 @@ impl Subject for Trials<'_> {
         self.on.explain(report, swept.as_ref().unwrap_or(finding), effort)
     }
 
-    /// A limit on runs gives the same case on a busy machine, so the time is then only a backstop.
+    /// If the number of runs is limited, the time limit is only a backstop, so that a busy host
+    /// shrinks to the same case.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
         if self.service.shrink_runs().is_some() {
             SHRINK_TIME

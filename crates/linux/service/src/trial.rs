@@ -214,7 +214,7 @@ impl Trial {
         Machine { shared: self.shared.clone(), id: self.shared.tester() }
     }
 
-    /// Runs a plain test, which gets its only machine. The first run skips it.
+    /// Runs a plain test, and passes it the test's only machine. The first run skips the test.
     #[doc(hidden)]
     pub async fn run_alone(&self, test: impl AsyncFnOnce(Machine) -> Verdict) -> Verdict {
         self.shared.run_alone(async { test(self.client()).await }).await

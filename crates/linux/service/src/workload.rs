@@ -104,7 +104,8 @@ pub struct MemberChange {
     pub member: SocketAddr,
     /// That machine's position among those with its name, from 0.
     pub index: usize,
-    /// The member to ask. Each attempt has the next one, so it may simply fail at a follower.
+    /// The member to ask. Each attempt asks the next member, so an attempt may simply fail at a
+    /// follower.
     pub server: SocketAddr,
 }
 

@@ -152,8 +152,8 @@ impl Sweep {
         Self { batches, ..self }
     }
 
-    /// Sets the most keys or entries in a batch. The default is 3. Use 1 for a store without atomic
-    /// batches.
+    /// Sets the maximum number of keys or entries in a batch. The default is 3. Use 1 for a store
+    /// without atomic batches.
     ///
     /// # Panics
     /// If it is not from 1 to 6.
@@ -184,9 +184,9 @@ impl Sweep {
         Self { max_value, ..self }
     }
 
-    /// Sets the most bytes that a long workload writes to make the store rotate, compact and reuse
-    /// its files. The default is 4 MiB, and 0 leaves that workload out. It has at most 900 batches,
-    /// so a large value needs a large [`max_value`](Self::max_value) too.
+    /// Sets the maximum number of bytes that a long workload writes to make the store rotate,
+    /// compact and reuse its files. The default is 4 MiB, and 0 omits that workload. The workload
+    /// has at most 900 batches, so a high limit needs a large [`max_value`](Self::max_value) too.
     ///
     /// # Examples
     ///

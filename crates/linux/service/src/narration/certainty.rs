@@ -10,13 +10,16 @@ use explorer::subject::FailingRun;
 use explorer::why::{Futures, Turning, last_fault};
 use std::collections::BTreeMap;
 
-/// The number of continuations from each branch point, and their number if runs are slow.
+/// The number of continuations from each branch point.
 const CONTINUATIONS: u32 = 8;
+/// The number of continuations from each branch point if runs are slow.
 const FEW_CONTINUATIONS: u32 = 4;
 
-/// The branch points to try first, counted back from the one just after the last fault. The later
-/// of the first two comes second, because it can continue from the snapshot of the earlier one. The
-/// third is for a reset, which is armed before its own event and so is certain one point sooner.
+/// The branch points to try first, as offsets back from the point just after the last fault.
+///
+/// Offset 1 precedes offset 0, so that the later point can continue from the earlier one's
+/// snapshot. Offset 2 is for a reset, which is armed before its own event and so is certain one
+/// point sooner.
 const GUESSES: [usize; 3] = [1, 0, 2];
 
 /// Runs the continuations of a failing run, each at most once.
@@ -45,8 +48,10 @@ impl<'a> Continuations<'a> {
         Some(Self { run, engine, case: run.case_text()?, is_slow, times, known: BTreeMap::new() })
     }
 
-    /// Returns the two branch points at which the search ends, and the same as a [`Turning`] if the
-    /// failure becomes certain between them. It does not if it is certain from the start.
+    /// Returns the results at the two adjacent branch points where the search ends.
+    ///
+    /// Also returns them as a [`Turning`] if the failure becomes certain between the two. There is
+    /// none if, for example, the failure is certain from the start.
     pub(super) fn bisect(mut self) -> (Vec<Futures>, Option<Turning>) {
         let after_fault = last_fault(&self.run.events)
             .map(|fault| self.times.partition_point(|at| *at <= fault.at));

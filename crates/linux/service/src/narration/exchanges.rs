@@ -33,9 +33,9 @@ pub(super) struct Placed<'a> {
     pub(super) line: Line,
     /// The index of the machine that it was sent to.
     pub(super) server: usize,
-    /// Whether an operation is open at its line.
+    /// Whether an operation is open at the request's line.
     is_busy: bool,
-    /// Whether the system also sends it without any operation.
+    /// Whether the system also sends this request without any operation.
     pub(super) is_idle: bool,
 }
 
@@ -90,7 +90,8 @@ impl Placed<'_> {
         self.exchange.intent == Intent::Write && self.exchange.reply.as_deref() != Some("0 rows")
     }
 
-    /// Returns whether its request or its reply is late or lost, although it was sent by `until`.
+    /// Returns whether the request was sent by the time `until`, and it or its reply is late or
+    /// lost.
     pub(super) fn is_disturbed(&self, until: u64) -> bool {
         let Exchange { sent_at, read_at, replied_at, received_at, reply, .. } = self.exchange;
         let is_late = |sent: u64, read: Option<u64>| read.is_none_or(|at| at > sent + LATE);
@@ -214,8 +215,9 @@ fn transfer_to_show<'a>(
     Some(read)
 }
 
-/// Marks what the system also does by itself: at its start, or again and again between operations.
-/// Machines with an index below `servers` belong to the system, and the others are clients.
+/// Marks the requests that the system also sends by itself: at startup, or repeatedly between
+/// operations. Machines with an index below `servers` belong to the system, and the others are
+/// clients.
 fn mark_idle(all: &mut [Placed<'_>], operations: usize, servers: usize) {
     let is_unprompted = |placed: &Placed<'_>| !placed.is_busy && placed.line.node < servers;
     let startup: FxHashSet<Shape> =
@@ -229,8 +231,8 @@ fn mark_idle(all: &mut [Placed<'_>], operations: usize, servers: usize) {
         periodic.contains(&shape) || (!placed.is_busy && startup.contains(&shape))
     };
 
-    // A connection's burst is idle only as a whole. Otherwise a real transaction would lose its
-    // `BEGIN` and `COMMIT` because a poll has those too.
+    // A connection's burst is idle only if all of its requests are. Otherwise a real transaction's
+    // `BEGIN` and `COMMIT` would be hidden, because a poll sends those too.
     let mut by_connection = Vec::from_iter(all.iter_mut());
     by_connection.sort_dyn_by_key(|placed| placed.exchange.connection);
     let bursts = by_connection.chunk_by_mut(|placed, next| {

@@ -1,4 +1,4 @@
-//! Words the events of a run on the simulated kernel: system calls, operations and faults.
+//! Formats the events of a run on the simulated kernel: system calls, operations and faults.
 //!
 //! A message has its line where it is sent, and none where it is read. Its bytes have no type, so
 //! repetitions are found by its *shape*: its text without digits.
@@ -17,7 +17,7 @@ const BROADCAST_GAP: u64 = 100_000;
 
 /// How many messages of one shape matter during a call: the request and its first retry.
 const MAX_SAME_IN_CALL: u32 = 2;
-/// How many matter otherwise. Further ones are probably heartbeats.
+/// How many messages of one shape matter outside a call. Further ones are probably heartbeats.
 const MAX_SAME_IN_BACKGROUND: u32 = 1;
 
 /// The kinds of faults that the heal can end before their planned time.
@@ -134,8 +134,8 @@ impl<'a> ServiceLines<'a> {
         self.narrator.add(event, rank, format!("{text} ─▶ {}", self.narrator.peer(event)));
     }
 
-    /// Describes a fault. The case has it as it was planned, so the event's own text is used
-    /// wherever that knows more: which message or call it has hit, or how long it has lasted.
+    /// Describes an injected fault. The case stores only the planned fault, so this prefers the
+    /// event's text where that says more: which message or call was hit, or for how long.
     fn describe_injection(&self, event: &TraceEvent) -> String {
         let Some(fault) = self.narrator.cause(event) else { return event.text.clone() };
         match fault.place {

@@ -55,7 +55,7 @@ fn count_omitted(logs: &[usize], events: &[TraceEvent]) -> usize {
     logs.len().saturating_sub(MAX_LOGS).max(banner)
 }
 
-/// Returns what stays the same when a text is repeated with other numbers.
+/// Removes the digits from a text, so that repetitions with other numbers compare equal.
 fn without_digits(text: &str) -> String {
     text.replace(|letter: char| letter.is_ascii_digit(), "")
 }

@@ -11,7 +11,7 @@ use explorer::{Engine, Why};
 use history::sort::SortIndirectly as _;
 use world::{Edge, EventKind, Fault, Place, TraceEvent};
 
-/// A timed fault that follows a machine's action this soon was aimed at it, in nanoseconds.
+/// A timed fault at most this many nanoseconds after a machine's action counts as aimed at it.
 const AT_ONCE: u64 = 20_000;
 /// The most characters of the data that an action sends or writes.
 const ACTION_WIDTH: usize = 100;
@@ -31,8 +31,9 @@ pub(crate) fn explain(run: FailingRun<'_>, engine: &dyn Engine, is_slow: bool) -
     Why { anomaly, parts, nearest, futures, turning, events, names }
 }
 
-/// Records the passing run that probably follows the failing one longest, preferably one with all
-/// calls. A run differs soon after the start of the part that it lacks, so the latest part wins.
+/// Records the passing run that probably matches the failing run for longest, preferring one that
+/// keeps all calls. A run diverges soon after the removed part would have started, so the removal
+/// that starts latest is chosen.
 fn nearest(run: &FailingRun<'_>, removals: &[Removal]) -> Option<Nearest> {
     let passing = removals.iter().filter_map(|removal| removal.passing.as_ref().zip(Some(removal)));
     let (variant, _) =
@@ -43,7 +44,8 @@ fn nearest(run: &FailingRun<'_>, removals: &[Removal]) -> Option<Nearest> {
 struct ServiceWording;
 
 impl Wording for ServiceWording {
-    /// A client that is a program chooses its operation during the run, so only its event has it.
+    /// Prefers the event's text, because a client program chooses its operation only during the
+    /// run.
     fn operation(&self, planned: String, start: Option<&TraceEvent>) -> String {
         start.map_or(planned, |event| event.text.clone())
     }

@@ -14,7 +14,7 @@ pub(super) struct UncheckedFault {
     /// The kind's stored name.
     pub(super) kind: &'static str,
     pub(super) unchecked: Count,
-    /// The number of all cases that it has hit.
+    /// The number of cases that this kind has hit, checked or not.
     pub(super) cases: u64,
 }
 
@@ -126,7 +126,8 @@ impl Campaign<'_> {
         lines
     }
 
-    /// Returns the line for a fact that this many cases have had, if it limits what they show.
+    /// Returns the line for a fact that limits what a pass shows, or `None` for other facts.
+    /// `count` is the number of cases with the fact, and 0 if it occurred only in the setup.
     fn caveat_line(&self, fact: &Fact, count: u64) -> Option<String> {
         let cases = plural(count as usize, "case");
         Some(match fact {

@@ -36,7 +36,8 @@ impl Campaign<'_> {
         })
     }
 
-    /// Says why a replicated system has had no failover, unless the test has done all it can.
+    /// Explains why a replicated system has had no failover. Returns `None` if the test sets
+    /// `servers` or has `[requests]`.
     pub(super) fn unreached_failovers(&self) -> Option<String> {
         let groups = Vec::from_iter(self.totals.facts.keys().filter_map(|fact| match fact {
             Fact::Replicates(group) => Some(format!("`servers = {group:?}`")),
@@ -46,7 +47,8 @@ impl Campaign<'_> {
             return None;
         }
 
-        // Only clients that can wait for their calls are swept.
+        // `servers` helps only with the systematic search, which needs clients that can wait for
+        // their calls.
         if self.options.has_sweep {
             return Some(format!(
                 "failovers: the search waits for them only if it chooses each client's server. \

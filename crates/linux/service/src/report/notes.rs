@@ -44,11 +44,13 @@ pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String
         );
     }
 
-    // A run names the user's own statics if they have changed. This note has no such evidence.
+    // A run already reports the user's statics if they have changed. The note on statics is only a
+    // guess, so it needs `--verbose`.
     if is_verbose() { note_on_statics(failure) } else { None }
 }
 
-/// Returns a note if several processes of closures have shared their statics.
+/// Returns a note if in-process nodes have shared their statics, with each other or across a
+/// restart.
 fn note_on_statics(failure: &Counterexample) -> Option<String> {
     let starts_closure =
         |event: &&TraceEvent| event.what == EventKind::Boot && event.tag() != Some(Tag::Program);

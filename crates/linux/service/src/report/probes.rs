@@ -49,7 +49,7 @@ impl Campaign<'_> {
         self.varied.iter().map(entry).collect()
     }
 
-    /// Returns a warning for each setting that the first run has not seen, so that no case varies.
+    /// Returns a warning for each setting that the first run did not declare. No case varies those.
     pub(crate) fn undeclared_settings(&self) -> impl Iterator<Item = String> {
         self.totals.facts.keys().filter_map(|fact| match fact {
             Fact::Varied { name, .. } if self.varied.iter().all(|known| known.name != *name) => {

@@ -17,7 +17,7 @@ use world::FaultKind;
 struct BreakpointTotals {
     /// The number of cases that have passed any.
     cases: u64,
-    /// The most different places of one case.
+    /// The highest number of distinct breakpoint locations in one case.
     places: u32,
 }
 
@@ -80,7 +80,8 @@ impl Campaign<'_> {
         Some(json!({ "cases": cases, "places": places, "cut_short": cut_short, "plan": plan }))
     }
 
-    /// Says so if a test should have had preemptions between instructions, and cannot.
+    /// Returns a line if the test should have had preemptions between instructions, but they are
+    /// unavailable.
     pub(super) fn stepping_gap(&self) -> Option<String> {
         let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
         let gap = execution::stepping_gap()?;

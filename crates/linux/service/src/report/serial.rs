@@ -44,7 +44,7 @@ impl Campaign<'_> {
         masks.iter().map(|mask| format!("masked   {mask}")).collect()
     }
 
-    /// Formats how long after their faults the cases have looked at the state.
+    /// Formats how long after the faults the cases waited before reading the state again.
     pub(super) fn late_line(&self) -> Option<String> {
         let count = self.totals.facts.get(&Fact::LateReading)?;
         Some(format!(
@@ -55,7 +55,8 @@ impl Campaign<'_> {
         ))
     }
 
-    /// Formats the number of replies that were taken for errors, with an example.
+    /// Formats the number of replies whose outcome counts as unknown because no serial run gives
+    /// one like them, with an example.
     pub(super) fn unfamiliar_line(&self) -> Option<String> {
         let mut replies = 0;
         let mut first = None;
@@ -79,7 +80,7 @@ impl Campaign<'_> {
         self.options.requests.is_some_and(|requests| !requests.canceled.is_empty())
     }
 
-    /// Formats how often such a request was canceled.
+    /// Formats the number of cases with a canceled request, if the test has sagas.
     pub(super) fn saga_line(&self) -> Option<String> {
         let canceled = self.totals.cases(&Fact::Canceled);
         let all = self.report.cases;

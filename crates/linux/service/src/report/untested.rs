@@ -1,7 +1,7 @@
 //! The lines of a pass that say what it has not exercised.
 //!
-//! What the test has asked for and not got is always shown, because the pass may then be false.
-//! What it has not asked for, or what nearly no test gets, needs `--verbose`.
+//! Coverage that the test asked for but did not get is always shown, because the pass may then be
+//! false. Coverage that it did not ask for, or that almost no test gets, needs `--verbose`.
 
 use super::not_exercised;
 use crate::evidence::Fact;

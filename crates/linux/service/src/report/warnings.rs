@@ -92,7 +92,8 @@ impl Campaign<'_> {
             }
         }
 
-        // A use that is described by its flag may be due to any call's name.
+        // A use that is recorded under a description of its flag, not under a key, may have matched
+        // any key. Then no key is certainly unused.
         let mut keys: Vec<&str> = options.unsimulated.iter().map(|(key, _)| *key).collect();
         if !used.iter().all(|call| keys.contains(call)) {
             return Vec::new();

@@ -71,16 +71,18 @@ pub(crate) struct Choices {
     /// Whether the machine is [busy](super::variations) until the heal.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) busy: bool,
-    /// If set, a few random preemptions last up to 256 ms. They are rarer the larger this is.
+    /// If set, a few random preemptions last up to 256 ms. A larger value makes them rarer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_rarity: Option<u32>,
-    /// If set instead of that, each thread has a shorter preemption after this many system calls.
+    /// The alternative to `long_preemption_rarity`. If set, each thread has a shorter preemption
+    /// after this many system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_period: Option<u32>,
-    /// If set, its threads can be preempted at atomics and locks.
+    /// If set, the machine's threads can be preempted at atomics and locks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) breakpoints: Option<Breakpoints>,
-    /// If set instead, they are single-stepped, and preempted after random instructions.
+    /// The alternative to `breakpoints`. If set, the threads are single-stepped, and preempted
+    /// after random instructions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stepping: Option<Stepping>,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
@@ -90,10 +92,11 @@ pub(crate) struct Choices {
     /// If set, `buggify` sites fire at random, with this seed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) buggify_seed: Option<u32>,
-    /// The `buggify` calls that fire in any case.
+    /// The `buggify` calls that fire regardless of `buggify_seed`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) buggify: Vec<Firing>,
-    /// The disk's model. `None` in older cases, which run on a disk that numbers writes as they do.
+    /// The disk's model. It is `None` in older saved cases, whose disk keeps the numbering of
+    /// writes that they were saved with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) disk: Option<DiskModel>,
     /// Whether the pages of a failed sync leave the cache at once.
@@ -129,12 +132,13 @@ pub(crate) struct Choices {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Start {
-    /// The seed of that part, if it is not the case's.
+    /// The seed of the shared start, or `None` to use the case's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seed: Option<u64>,
     /// When the clients start, unless the machines take longer.
     pub(crate) clients_at_us: u32,
-    /// Whether client programs start after that part if they would do more than load in it.
+    /// Whether client programs that would do more than load during the shared start are started
+    /// after it instead.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) only_loads: bool,
 }
@@ -148,7 +152,8 @@ pub(crate) struct LostWrite {
     /// The path of its file, relative to the disk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) file: Option<String>,
-    /// The write's position among the unsynced ones of that file, or else of the disk, from 0.
+    /// The write's position, from 0, among the unsynced writes of `file`, or of the whole disk if
+    /// `file` is `None`.
     pub(crate) write: u32,
     /// How many of its leading sectors survive.
     pub(crate) sectors: u32,
@@ -175,7 +180,8 @@ impl From<Name> for Config {
 }
 
 impl Config {
-    /// Removes all that disturbs the machine.
+    /// Removes the machine's faults, anchors and random choices. Keeps its disk model and the
+    /// settings of the whole case.
     pub(crate) fn remove_faults(&mut self) {
         let Choices { disk, posix, exact_calls, unpaced, start, .. } = self.choices;
         self.choices = Choices { disk, posix, exact_calls, unpaced, start, ..Choices::default() };

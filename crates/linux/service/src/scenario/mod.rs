@@ -48,7 +48,7 @@ use std::time::Duration;
 use world::parts::{AnyKind, ServiceKind};
 use world::{Case, FaultKind, Faults, Kind, Seed};
 
-/// The most runs with which a test that has programs shrinks a failure, unless it says otherwise.
+/// The default limit on the runs that shrink a failure in a test with programs.
 const SHRINK_RUNS: u64 = 150;
 /// The scheduler needs this many calls for one round of faults.
 const MIN_SCHEDULED_CALLS: u16 = 4;
@@ -94,8 +94,8 @@ pub(crate) struct Group {
     pub(crate) may_leave: bool,
     /// Whether its machines have a second version.
     pub(crate) has_upgrade: bool,
-    /// The time and the number of changes to its disk that a machine needs to get ready for the
-    /// first time, if the test waits for that.
+    /// How long a machine takes to become ready for the first time, and how many changes to its
+    /// disk it makes meanwhile. `None` if the test does not wait for readiness.
     pub(crate) first_start: Option<(Duration, u32)>,
 }
 
@@ -125,9 +125,10 @@ pub struct Service {
     pub(crate) workload: Workload,
     /// How long the body runs before it starts its clients, without faults.
     pub(crate) setup: Duration,
-    /// Whether it is [its own client](solo_cases).
+    /// Whether the test is [its own client](solo_cases).
     pub(crate) is_solo: bool,
-    /// When its last scripted call ends without faults, or a solo test does. `None` for any other.
+    /// When the last scripted call, or a solo test, ends in a run without faults. `None` if the
+    /// test is neither scripted nor solo.
     pub(crate) script_length: Option<Duration>,
     /// How long its clients run without faults, if they are programs.
     pub(crate) calm_length: Duration,
@@ -135,11 +136,11 @@ pub struct Service {
     pub(crate) idle_limit: Duration,
     /// Whether those programs read their operations from the plan.
     pub(crate) reads_plan: bool,
-    /// Whether its start has a random choice.
+    /// Whether the system's startup makes a random choice.
     pub(crate) varies_starts: bool,
     /// The kinds of faults to inject.
     pub faults: Faults,
-    /// What those cannot reach, as lines for the report.
+    /// Descriptions of what the faults cannot reach, for the report.
     pub gaps: Vec<String>,
     /// The maximum number of calls in a case.
     pub calls: u16,
@@ -154,16 +155,18 @@ pub struct Service {
     pub(crate) ledger: Arc<Ledger>,
     /// The planned cases that a campaign mixes with its random ones.
     pub sweep: Option<Box<dyn sweep::Sweep>>,
-    /// The same for a test without machines: its schedules, in order.
+    /// The planned schedules that a test without machines mixes with its random cases.
     pub(crate) plan: Option<races::Plan>,
 }
 
 /// The results of the run that precedes all cases. Only it runs the machines' setup commands.
 #[derive(Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct FirstRun {
-    /// If it only prepares disks: what it has read on the host, each with the kind of access.
+    /// The host paths that the run has read, each with the kind of access. Recorded only by a run
+    /// that just prepares disks.
     pub(crate) host_reads: Vec<(std::ffi::OsString, u8)>,
-    /// If it has prepared the whole system: when it has ended, so that later runs go on from there.
+    /// The wall-clock date at which the run ended, if it prepared the whole system. Later runs
+    /// resume from that date.
     pub(crate) date: Option<u64>,
     pub(crate) failures: Vec<Anomaly>,
     pub(crate) facts: BTreeSet<Fact>,
@@ -375,7 +378,8 @@ impl Scenario for Service {
         self.options.client_kind.is_program() && !self.reads_plan
     }
 
-    /// Returns whether the scheduler can take over a case, and has a fault in it to aim.
+    /// Returns whether the scheduler can take over a case: the case has enough calls, and a fault
+    /// whose time and victim the scheduler can choose.
     fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
         let is_program = self.options.client_kind.is_program();
         let has_aim = !brief.kinds.only(AIMED_KINDS).is_empty()

@@ -24,8 +24,9 @@ const KEY: u64 = u64::from_be_bytes(*b"programs");
 /// The operation of a client that chooses its own.
 pub const OPERATION: &str = "another operation";
 
-/// The limits of a long outage.
+/// A system gets no long outage unless it can idle for three times this long.
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
+/// The maximum length of a long outage.
 const MAX_OUTAGE: Duration = Duration::from_secs(150);
 
 /// If no machine has restarted, the recovery phase watches the system for at most the time that it
@@ -89,8 +90,8 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     }
 }
 
-/// Returns the faults that an unpaced case has late. With equal odds, its timed faults are repeated
-/// late, moved there, or left as they are.
+/// Returns the faults to add late to an unpaced case. With equal odds, the case's timed faults are
+/// repeated late, moved there, or left as they are.
 fn choose_late_faults(case: &mut ServiceCase, has_final: bool, rng: &mut Rng) -> Vec<Kind> {
     let timed = case.faults.iter().filter(|fault| is_timed(fault));
     let kinds = timed.map(|fault| fault.kind.clone()).collect();
@@ -105,8 +106,9 @@ fn choose_late_faults(case: &mut ServiceCase, has_final: bool, rng: &mut Rng) ->
     }
 }
 
-/// Makes the faults at system calls count from call 0, for clients whose later calls are not seen.
-/// The id of a fault's own call is added to its count, so that it still comes later.
+/// Makes the faults at system calls count from call 0, for clients whose later calls are not
+/// observable. The id of a fault's original call is added to its count, so that a fault of a later
+/// call still tends to come later.
 fn count_from_first_call(case: &mut ServiceCase) {
     for fault in &mut case.faults {
         if let Place::Effect { origin: Some(Origin::Call(id)), nth, .. } = &mut fault.place {
@@ -197,15 +199,18 @@ fn add_long_outage(case: &mut ServiceCase, faults: &[Fault], limit: Duration, rn
     timing::delay_heal(case, lead + lasts);
 }
 
-/// Times the faults on calls, which the generator has scaled to a timeout that programs do not
-/// have. A call without faults takes about `usual`. If `aims` is set, half of the crashes come
-/// during its first messages.
+/// Sets the delays of the faults on calls. The generator scaled them to a timeout that programs do
+/// not have.
+///
+/// `usual` is the approximate length of a call without faults. If `aims` is set, half of the client
+/// crashes fall within a call's first messages.
 fn time_client_faults(case: &mut ServiceCase, usual: Duration, aims: bool, rng: &mut Rng) {
     let latency = case.network.slowest;
     for fault in &mut case.faults {
         match &mut fault.kind {
             Kind::DuplicateRequest { after } => {
-                // Every second one arrives in the middle of the request.
+                // Duplicates with an odd id arrive while the original request is still being
+                // served.
                 let span =
                     if fault.id % 2 == 1 { usual.min(Duration::from_secs(1)) } else { latency };
                 *after = moment(rng, span);

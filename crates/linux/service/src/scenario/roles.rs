@@ -37,7 +37,8 @@ pub enum CallRole {
 impl CallRole {
     /// The roles that a client's own operations have.
     const OF_CLIENTS: [Self; 2] = [Self::Update, Self::Read];
-    /// The mix for transactions. One that updates may read too, and anomalies need several.
+    /// The mix of roles for transactions. It favors updates, because an updating transaction may
+    /// also read, and an anomaly needs several updates.
     pub(crate) const OF_TRANSACTIONS: &[Self] =
         &[Self::Update, Self::Update, Self::Update, Self::Read];
 
@@ -46,7 +47,7 @@ impl CallRole {
         Self::OF_CLIENTS.into_iter().chain(admin.iter().copied().map(Self::Admin)).collect()
     }
 
-    /// Returns its word in the plan, or its command's name.
+    /// Returns the role's word in the client's plan, or the name of its `admin` command.
     pub fn name(self) -> &'static str {
         match self {
             Self::Update => "update",
@@ -55,7 +56,7 @@ impl CallRole {
         }
     }
 
-    /// Returns its operation in a case.
+    /// Returns the operation under which a case stores the role.
     pub(crate) fn text(self) -> String {
         match self {
             Self::Admin(name) => format!("{ADMIN_PREFIX}{name}"),

@@ -24,8 +24,9 @@ pub(crate) const OWN_KINDS: Faults = Faults::of(&[FaultKind::Pause, FaultKind::D
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"solotest");
 
-/// The costs of a system call. Computing takes no virtual time, so they stand for that too: at the
-/// usual 200 ns, a loop that yields until a timer of 50 ms expires makes 250,000 calls.
+/// The virtual costs of a system call to pick from. Computation takes no virtual time, so these
+/// also stand in for it. At the usual 200 ns, a loop that yields until a timer of 50 ms expires
+/// would make 250,000 calls.
 const CALL_TIMES_NS: [u32; 3] = [2000, 4000, 8000];
 
 /// With `pause`, one in this many cases has regular preemptions in place of a few random ones.

@@ -68,7 +68,8 @@ impl Service {
 impl Group {
     /// Limits the faults on the group's machines to these kinds.
     pub(crate) fn limit(&mut self, kinds: Faults) {
-        // An I/O error may end a process, so the machine must tolerate that or faults of its disk.
+        // An I/O error may end a process. So a machine gets such errors only if it allows a fault
+        // that stops it, or a full disk.
         let implying = STOPPING.and(Faults::of(&[FaultKind::FullDisk]));
         self.faults = Some(kinds);
         self.has_io_errors = !kinds.only(implying).is_empty();
@@ -77,7 +78,7 @@ impl Group {
     /// Returns whether a kind of fault may hit the group. One that destroys data needs `may_lose`.
     pub(crate) fn allows(&self, kind: impl Into<AnyKind>) -> bool {
         let kind = kind.into();
-        // Saying how a member leaves is as good as listing that fault.
+        // A test that defines how a member leaves has implicitly listed `replace`.
         if kind == ServiceKind::Replace.into() {
             return self.may_leave && self.faults != Some(Faults::NONE);
         }

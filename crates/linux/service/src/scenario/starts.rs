@@ -1,7 +1,8 @@
 //! Lets the cases of a batch share their start, so that one snapshot serves all of them.
 //!
-//! A batch is a run of consecutive cases. Its start is a seed for the time in which the machines
-//! get ready and the clients load. A cold run takes the same steps without a fork.
+//! A *batch* is a series of consecutive cases. Their *start* is the period in which the machines
+//! get ready and the clients load, and has its own seed. A *cold* run takes the same steps without
+//! forking from a snapshot.
 //!
 //! A case has a start of its own if anything in it must happen during that time: a wrong clock, a
 //! crash during the first start, or an *eager* start, in which services do not wait for their
@@ -53,7 +54,8 @@ pub(super) fn is_wrong_rate(fault: &Fault) -> bool {
 }
 
 impl Service {
-    /// Returns whether its cases can share their start. A Rust body's script comes before that.
+    /// Returns whether the service's cases can share their start. A Rust test with a script cannot,
+    /// because its script runs before the shared start would end.
     pub(crate) fn shares_starts(&self) -> bool {
         self.runs_programs && (self.options.client_kind.is_system() || self.script_length.is_none())
     }
@@ -100,8 +102,8 @@ pub(crate) fn usual(service: &Service) -> Option<Start> {
     with_seed(Some(explorer::first_batch(explorer::campaign_of("tribunal.toml"))), service)
 }
 
-/// Returns a start with this seed, or else with its case's. Returns `None` if the test's setup
-/// takes too long for a [`Start`] to store.
+/// Returns a start with this seed, or with the case's own seed if `seed` is `None`. Returns `None`
+/// if the test's setup takes too long for a [`Start`] to store.
 fn with_seed(seed: Option<u64>, service: &Service) -> Option<Start> {
     let at = timing::setup_time(service).saturating_sub(LOAD_TIME);
     let clients_at_us = u32::try_from(at.as_micros()).ok()?;
@@ -114,8 +116,10 @@ fn with_seed(seed: Option<u64>, service: &Service) -> Option<Start> {
     Some(Start { seed, clients_at_us, only_loads })
 }
 
-/// Returns a failing case's machines with a start that its variants can share, unless they have one
-/// or the case's wall clocks would then jump although the test forbids that.
+/// Returns a failing case's machines with a start that its variants can share.
+///
+/// Returns `None` if the case already has one, if it has a crash during the first start, or if
+/// sharing would make its wall clocks jump although the test forbids that.
 pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> {
     let may_be_wrong =
         [FaultKind::WallOffset, FaultKind::WallDrift].map(|kind| service.faults.has(kind));
@@ -142,8 +146,8 @@ fn may_jump(nodes: &[Config], service: &Service) -> bool {
     nodes.iter().all(|node| service.can_hit(&node.name, FaultKind::WallJump))
 }
 
-/// Returns the *prefix* of a case: all that a run may know of it during a shared start. Cases with
-/// equal prefixes can use one snapshot.
+/// Returns the *prefix* of a case: the parts that can affect a run during a shared start. Cases
+/// with equal prefixes can use one snapshot. Returns `None` if the case shares no start.
 pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     let start = of(case)?;
     let mut nodes = case.nodes.clone();

@@ -1,4 +1,5 @@
-//! What a service knows of the *sweep*, which places one fault or hold at each step of a call.
+//! Defines a service's interface to the *sweep*, the systematic search that places one fault or
+//! hold at each step of a call.
 //!
 //! A *step* is a message or a write of a server, and a *hold* delays it while another call runs. An
 //! *anchor* ties either to that event instead of a time, so that it survives edits of the code.
@@ -40,7 +41,7 @@ pub trait Sweep: Send + Sync {
     fn size(&self, service: &Service) -> Size;
 
     /// Returns the requests that the plan leaves out, because their runs without faults did not
-    /// pass. Returns none if no plan has been needed yet.
+    /// pass. The list is empty if no plan has been needed yet.
     fn unswept(&self) -> &[String];
 
     /// Returns the seed of a campaign's case, if that case is from the plan.
@@ -64,8 +65,8 @@ pub trait Sweep: Send + Sync {
         seeds
     }
 
-    /// Plans some more of the cases that it would choose, and returns how many there now are.
-    /// Returns `None` if there are only `done`.
+    /// Extends the plan beyond its first `done` cases, and returns the new number of cases. Returns
+    /// `None` if there are no more.
     fn plan_beyond(&self, _: &Service, _done: u64) -> Option<u64> {
         None
     }
@@ -81,7 +82,7 @@ pub trait Sweep: Send + Sync {
 
 /// A sweep's own report on a campaign.
 pub struct Account {
-    /// Its lines.
+    /// The lines to print.
     pub lines: Vec<String>,
     /// The reasons why the campaign does not hold, even if every case does.
     pub problems: Vec<String>,
@@ -89,11 +90,11 @@ pub struct Account {
     pub json: serde_json::Value,
 }
 
-/// The numbers of a campaign's cases.
+/// The counts of a campaign's cases, by category.
 pub struct Tallies {
-    /// All of them.
+    /// The total number of cases.
     pub cases: u64,
-    /// Those whose step did not occur.
+    /// The number of cases whose step did not occur.
     pub missed: u64,
     by_write: BTreeMap<String, BTreeMap<CaseResult, u64>>,
     by_scene: BTreeMap<String, u64>,
@@ -113,7 +114,7 @@ impl Tallies {
         Self { cases, missed: totals.cases(&Fact::Swept(false)), by_write, by_scene }
     }
 
-    /// Returns the number of cases in the scene of a write.
+    /// Returns the number of cases in the [scene](super::scenes) of a journey's write.
     pub fn in_scene(&self, write: &str) -> u64 {
         self.by_scene.get(write).copied().unwrap_or(0)
     }
@@ -170,7 +171,7 @@ impl Service {
         &self.options
     }
 
-    /// Returns the number of cases that are running again to confirm an outage, as it changes.
+    /// Returns a live count of the cases that are running again to confirm an outage.
     pub fn reruns(&self) -> Arc<AtomicU64> {
         self.ledger.reruns.clone()
     }
@@ -185,7 +186,7 @@ impl Service {
         self.calm_length
     }
 
-    /// Replaces that time, if the first run has done more than a case does.
+    /// Overrides [`Self::calm_length`], for when the first run has done more than a case does.
     pub fn set_calm_length(&mut self, length: Duration) {
         self.calm_length = length;
     }
@@ -195,7 +196,7 @@ impl Service {
         self.can_hit(&machine.name, kind)
     }
 
-    /// Returns whether a machine's writes to its disk get cases.
+    /// Returns whether the sweep plans cases for a machine's disk writes.
     pub fn sweeps_disk(&self, machine: &Config) -> bool {
         !self.options.unswept_disks.contains(&&*machine.name.0)
     }

@@ -1,7 +1,7 @@
-//! The text in which a case travels to the process that runs it.
+//! Serializes a case for the process that runs it.
 //!
-//! That is JSON for most Rust tests, because TOML would take a tenth of a case's time. A text in
-//! TOML never begins with a brace, so the reader can tell the two apart.
+//! Most Rust tests use JSON, because TOML would take a tenth of a case's time. A case in TOML never
+//! begins with a brace, so the reader can distinguish the two.
 
 use super::ServiceCase;
 use explorer::Data;
@@ -12,7 +12,8 @@ pub(super) fn to_json(case: &ServiceCase) -> Option<String> {
     is_exact.then(|| serde_json::to_string(case).ok()).flatten()
 }
 
-/// JSON has no infinities, and its parser may round the last digit.
+/// Returns whether a value contains a float. JSON cannot carry those exactly: it has no infinities,
+/// and its parser may round the last digit.
 fn has_float(data: &Data) -> bool {
     match data {
         Data::Float(_) => true,

@@ -9,8 +9,8 @@ use node::mix;
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"failover");
 
-/// A test with `servers` has tours in all but one of this many scheduled cases. A Rust test has
-/// one in as many, because it runs far more cases.
+/// A system with `servers` has tours in all but one of this many scheduled cases. A Rust test has a
+/// tour in only one of this many, because it runs far more cases.
 const RARE_ONE_IN: u64 = 6;
 
 /// Returns whether a tour chooses the victim and the moment of a fault with this effect.
@@ -22,7 +22,8 @@ pub(crate) fn aims(effect: Effect) -> bool {
 pub(crate) fn is_tour(case: &ServiceCase, options: &Options) -> bool {
     let is_rare = mix(KEY, case.seed.0).is_multiple_of(RARE_ONE_IN);
     if options.client_kind.is_system() {
-        // Other programs choose their own servers, so their failures show no outage.
+        // Without `servers`, client programs choose their own servers, so their failed calls do not
+        // show which machine is out.
         return options.servers.is_some() && !is_rare;
     }
 

@@ -1,7 +1,8 @@
-//! Varies how a Rust test's nodes and clients run, in ways that production does by itself.
+//! Varies how a Rust test's nodes and clients run, in ways that also occur in production.
 //!
-//! Each *variation* is on or off for a whole case. The shrinker turns off those that a failure does
-//! not need.
+//! Each *variation* is on or off for a whole case: the multi-thread runtime, *busy* nodes, whose
+//! requests arrive together and whose tasks can yield at a ready `await`, and clients that hang up
+//! early. The shrinker turns off the variations that a failure does not need.
 
 use super::config::{Config, Settings};
 use super::{Service, ServiceCase, starts};
@@ -14,18 +15,20 @@ use world::{Fault, FaultKind, Kind, Place};
 /// The salt that makes this module's random choices independent of other uses of a seed.
 const KEY: u64 = u64::from_be_bytes(*b"variants");
 
-/// Busy nodes and early hang-ups each delay or fail many calls, so most cases have neither.
+/// One in this many cases has busy nodes. They delay many calls, so most cases go without.
 const BUSY_ONE_IN: u64 = 5;
+/// One in this many cases has early hang-ups. They fail many calls, so most cases go without.
 const HANG_UPS_ONE_IN: u64 = 6;
-/// The share of such a case's calls whose clients hang up.
+/// In a case with early hang-ups, one in this many calls is hung up on.
 const CALLS_HUNG_UP_ONE_IN: u64 = 4;
 /// The times from a request to its hang-up, in milliseconds. Most handlers take a few.
 const HANG_UP_DELAYS_MS: [u64; 4] = [0, 0, 1, 3];
-/// A busy case makes the calls of each such period at once, so that their tasks meet.
+/// In a busy case, the calls within a period of this length start together, so that their tasks
+/// overlap.
 const BURST_PERIOD: Duration = Duration::from_secs(1);
 
 impl Variation {
-    /// Returns whether the case with these machines has it.
+    /// Returns whether the case with these machines has this variation.
     pub(crate) fn is_in(self, nodes: &[Config]) -> bool {
         match self {
             Self::MultiThread => Settings::of(nodes).multi_thread,
@@ -34,7 +37,7 @@ impl Variation {
         }
     }
 
-    /// Turns it off.
+    /// Turns this variation off.
     pub(crate) fn remove(self, nodes: &mut [Config]) {
         match self {
             Self::MultiThread => Settings::update(nodes, |settings| settings.multi_thread = false),
@@ -54,7 +57,8 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let has_closures = service.first_run.facts.contains(&Fact::Closure);
 
-    // A node builds its runtime as it starts, so the cases that share a start share that too.
+    // A node builds its runtime as it starts, so cases that share a start must also share the
+    // runtime's flavor.
     let start_seed = starts::of(case).and_then(|start| start.seed).unwrap_or(case.seed.0);
     let may_choose_flavor =
         has_closures && !service.options.has_flavor && !service.options.multi_thread;
@@ -79,7 +83,7 @@ fn make_busy(case: &mut ServiceCase, service: &Service) {
     }
 }
 
-/// Makes the calls of each period at once.
+/// Moves the calls of each `BURST_PERIOD` before the heal to the time of that period's first call.
 pub(super) fn make_bursts(case: &mut ServiceCase) {
     let mut burst_start: Option<Duration> = None;
     for call in case.calls.iter_mut().filter(|call| call.at < case.heal_at) {

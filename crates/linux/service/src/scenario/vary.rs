@@ -1,10 +1,10 @@
 //! Settings of the system under test that vary by case, such as the threshold for a snapshot.
 //!
 //! The first run declares each setting with its values, of which the first is the *usual* one. A
-//! case stores the text of each other value that it has, and no index, so that it keeps its meaning
+//! case stores only its unusual values, as text rather than by index, so that it keeps its meaning
 //! when the list changes. Machines read their settings as they start, so the cases that share a
 //! start also share their values. A system's setup may read them too, so `engine::prepare` makes
-//! further disks for the values that change any.
+//! further disks for the values that change a disk.
 
 use super::config::{Config, Settings, set_values, values};
 use super::{Service, ServiceCase, starts};
@@ -15,7 +15,8 @@ use node::{Rng, mix};
 const KEY: u64 = u64::from_be_bytes(*b"settings");
 
 impl Varied {
-    /// Returns the index of its value in a case. One that is no longer listed counts as the usual.
+    /// Returns the index of this setting's value in a case. A value that is missing or no longer
+    /// listed counts as the usual one, at index 0.
     pub(crate) fn index_in(&self, nodes: &[Config]) -> usize {
         let saved = values(nodes).get(&self.name);
         self.values.iter().position(|value| Some(value) == saved).unwrap_or(0)

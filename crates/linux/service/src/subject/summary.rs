@@ -91,7 +91,8 @@ impl Trials<'_> {
         Planned { account, sweep, schedules: self.plan_coverage(campaign.report) }
     }
 
-    /// Says how much of the test's plan a campaign has passed, if each of its cases has passed.
+    /// Returns how much of the test's plan a campaign has covered. Returns `None` unless the
+    /// campaign has run several cases to its end, and all of them have passed.
     fn plan_coverage(&self, report: &Report) -> Option<Coverage> {
         let plan = self.service.plan.as_ref()?;
         let is_whole = report.findings.is_empty() && report.known.is_empty() && report.unknown == 0;

@@ -79,13 +79,15 @@ impl File {
         if self.has_duplicate() && all.only(REPEATS).is_empty() { all.and(REPEATS) } else { all }
     }
 
-    /// Returns the kinds of faults of a machine without a list, if others have further kinds.
+    /// Returns the fault kinds to which a machine without its own list must be limited. Returns
+    /// `None` if no limit is needed, because no other machine adds a kind.
     pub(crate) fn unlisted_faults(&self) -> Option<Faults> {
         let usual = self.default_faults();
         (self.all_faults().without(REPEATS) != usual.without(REPEATS)).then_some(usual)
     }
 
-    /// Returns the kinds that this system gets of those, or an error for one that cannot hit it.
+    /// Returns the subset of `kinds` to inject into this system, or an error for a kind that cannot
+    /// hit it.
     pub(crate) fn supports(&self, kinds: Faults) -> Result<Faults, String> {
         // Each of the `[requests]` is sent twice anyway.
         let kinds = if self.requests.is_empty() { kinds } else { kinds.without(REPEATS) };

@@ -26,8 +26,9 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 const DEADLINE: Duration = Duration::from_secs(60);
 /// The default of `clients`, if they make calls.
 const CLIENTS: u16 = 3;
-/// The default of `operations` for client programs, and for the clients of a template.
+/// The default of `operations` for client programs.
 const OPERATIONS: u16 = 10;
+/// The default of `operations` for the clients of a template.
 const TEMPLATE_OPERATIONS: u16 = 2;
 
 /// An `env` table.
@@ -154,10 +155,10 @@ impl TryFrom<String> for Expected {
 #[serde(deny_unknown_fields, expecting = "{ signature = \"…\", message = \"…\" }")]
 pub(crate) struct Known {
     pub(crate) signature: Spanned<String>,
-    /// A text that its message contains.
+    /// A text that the failure's message must contain.
     #[serde(default)]
     message: String,
-    /// The only keys in which it may differ from a serial run.
+    /// The only keys in which the failing case may differ from a serial run.
     differs: Option<Vec<String>>,
 }
 
@@ -176,7 +177,7 @@ impl Known {
 #[serde(deny_unknown_fields, expecting = "a table such as [machines.db]")]
 pub(crate) struct GroupTable {
     pub(crate) count: Option<Size>,
-    /// How many of them may lose their data, or stay down after damage to their disks.
+    /// How many of the machines may lose their data, or stay down after damage to their disks.
     pub(crate) may_lose: Option<Spanned<u16>>,
     pub(crate) image: Option<Spanned<String>>,
     /// The arguments of the image's entrypoint.
@@ -200,7 +201,7 @@ pub(crate) struct GroupTable {
     pub(crate) restart: Option<Restart>,
     #[serde(default, deserialize_with = "faults::of_machine")]
     pub(crate) faults: Option<Faults>,
-    /// Whether the sweep tries its writes to its disk, besides its messages.
+    /// Whether the systematic search covers the machines' disk writes as well as their messages.
     pub(crate) sweep_disk: Option<bool>,
     #[serde(default)]
     pub(crate) aliases: Vec<Spanned<String>>,
@@ -222,7 +223,7 @@ pub(crate) enum Restart {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "{ paths = [\"/charge\"] } or { header = \"NAME\" }")]
 pub(crate) struct Duplicate {
-    /// The starts of their paths.
+    /// The path prefixes of the requests to match.
     #[serde(default)]
     pub(crate) paths: Vec<String>,
     pub(crate) header: Option<String>,
@@ -411,7 +412,7 @@ impl Workload {
         self.state.is_some() || self.journey.is_some()
     }
 
-    /// Returns whether it does nothing while faults occur.
+    /// Returns whether the workload does nothing while faults occur.
     pub(crate) fn is_idle(&self) -> bool {
         !self.makes_calls() && self.script.is_none()
     }

@@ -1,4 +1,4 @@
-//! Gives the sends and receives of a finished run the texts of their decoded messages.
+//! Labels the sends and receives of a finished run with the texts of their decoded messages.
 //!
 //! The trace has *transfers*: single sends and receives, each with a range of bytes in a *stream*,
 //! which is one direction of a connection. A reader wants *messages*, such as an SQL statement, and
@@ -19,16 +19,16 @@ use wire::{Decoder, HTTP2_PREFACE, Language, Message, opaque};
 use world::EventKind;
 use world::parts::ErrorStatus;
 
-/// The most characters of a message that an event has.
+/// The maximum length of a message in an event's text, in characters.
 const MAX_TEXT: usize = 60_000;
 /// The text of a transfer in which no message ends.
 const PART: &str = "(part of a message)";
 /// The text of a transfer of HTTP/2 that belongs to no message, such as settings or a ping.
 const OTHER_FRAMES: &str = "(other HTTP/2 frames)";
-/// The longest line of text that needs no other description than the kernel's.
+/// The maximum length of a plain line of text for which the kernel's own description is kept.
 const MAX_PLAIN_LINE: usize = 40;
 
-/// The most characters of a message that a fault on one of its packets quotes.
+/// How many characters of a message are quoted by a fault on one of its packets.
 const MAX_QUOTE: usize = 60;
 
 /// The decoded traffic of a run.
@@ -39,8 +39,8 @@ pub(in crate::execution) struct Decoded {
     pub(in crate::execution) names: BTreeMap<u64, String>,
 }
 
-/// Returns the times of the messages that commit a write: one outside a transaction, or the end of
-/// a transaction that has one.
+/// Returns the send times of the requests that commit a write: a write outside a transaction, or
+/// the end of a transaction that has written.
 pub(in crate::execution) fn commit_times(exchanges: &[Exchange]) -> Vec<u64> {
     let mut times = Vec::new();
     for connection in exchanges.chunk_by(|one, next| one.connection == next.connection) {
@@ -125,7 +125,8 @@ impl<'a> Streams<'a> {
         bytes.start as usize..bytes.end as usize
     }
 
-    /// Returns the bytes that a connection's client sends between each two of its receives.
+    /// Returns the byte range of each *turn* of a connection's client: a series of sends with no
+    /// receive between them.
     fn turns(&self, connection: u64) -> Vec<Range<usize>> {
         let sends = self.at(End::Sender { stream: request_stream(connection) });
         let receives = self.at(End::Receiver { stream: reply_stream(connection) });
@@ -276,7 +277,8 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
             labels.opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
         }
 
-        // The error reply that a fault has forged on this connection, until a request claims it.
+        // The error reply that a fault has forged on this connection. It is taken below by the
+        // request that it answers.
         let mut answer = trace.answers.get(&(connection as usize));
         for mut exchange in decoded {
             // Mask before shortening, which could cut a secret in two.
@@ -285,7 +287,7 @@ pub(in crate::execution) fn decode(trace: &mut Trace, topology: &Topology) -> De
             }
             let Some(mut summary) = streams.summarize(connection, &exchange) else { continue };
 
-            // That reply belongs to the first request whose real reply does not end before it.
+            // The forged reply answers the first request whose real reply does not end before it.
             let reply_end = exchange.reply.as_ref().map(|reply| reply.bytes.end as u64);
             let own = answer.take_if(|answer| reply_end.is_none_or(|end| end > answer.sequence));
             summary.forged_status = own.map(|answer| answer.status.into());

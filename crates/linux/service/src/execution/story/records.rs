@@ -19,7 +19,8 @@ use world::parts::{Syscall, Tag};
 use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
 
 impl State {
-    /// Adds an event of the harness's own to the trace. `about` goes into the digest with it.
+    /// Adds an event from the harness, rather than the kernel, to the trace. `about` is hashed into
+    /// the digest with it.
     pub(in crate::execution) fn note(
         &mut self,
         what: EventKind,
@@ -44,7 +45,8 @@ impl State {
         self.trace.recycle(records);
     }
 
-    /// Adds one of the kernel's records to the digest and, if a reader wants it, to the events.
+    /// Adds one of the kernel's records to the digest and, if `has_event` accepts it, to the
+    /// events.
     fn add_record(&mut self, mut record: Record) {
         let Record { at, activity, payload, .. } = record;
         if activity == Activity::Send && record.peer == Some(self.topology.body_machine()) {
@@ -70,7 +72,8 @@ impl State {
             Activity::Create | Activity::Rename | Activity::Unlink => EventKind::Mark,
             Activity::Preempt | Activity::Output => EventKind::Mark,
             Activity::Error | Activity::Hold => EventKind::Fault,
-            // Unlike a hold, a stall makes correct code fail, as a pause of the receiver would.
+            // Unlike a hold (an injected delay), a stall can make correct code fail, as a pause of
+            // the receiver would. So it is recorded as a pause.
             Activity::Stall => {
                 self.note_injection_at(at, world::FaultKind::Pause.into(), &[], false);
                 EventKind::Fault
@@ -86,7 +89,7 @@ impl State {
                 let ends = node.into_iter().chain(peer);
                 self.faults.packet_fault_at.extend(ends.map(|end| (end, at)));
                 origin = self.add_packet_fault(address, fault, index, &mut record.text);
-                // A story shows every `Fault` event, so random faults are marks.
+                // A trace shows every `Fault` event, so random packet faults are recorded as marks.
                 if origin.is_some() { EventKind::Fault } else { EventKind::Mark }
             }
         };
@@ -218,8 +221,10 @@ impl State {
         }
     }
 
-    /// Records a fault on a packet, and adds it to the packet's description. `index` is `None` for
-    /// a random fault. Otherwise this returns the fault as an origin.
+    /// Records a fault on a packet, and adds it to the packet's description.
+    ///
+    /// `index` is the fault's position in the plan, or `None` for a random fault. Returns the
+    /// origin of a planned fault, and `None` for a random one.
     fn add_packet_fault(
         &mut self,
         address: Option<Address>,
@@ -255,7 +260,7 @@ impl State {
     }
 }
 
-/// Returns what the event of an activity means to the scheduler, the shrinker or a story.
+/// Returns the typed payload of an activity's event, for the scheduler, the shrinker and traces.
 fn payload_of(activity: Activity) -> Option<EventData> {
     Some(match activity {
         Activity::Write => EventData::Syscall(Syscall::Write),

@@ -28,8 +28,8 @@ pub(in crate::execution) fn explain_start(state: &State, test: &str) -> String {
 
     let mut lines = suspects(findings.facts());
     for fact in findings.facts() {
-        // Most programs do without such a call. One that cannot, such as one that needs
-        // `io_uring`, may crash without saying why.
+        // Most programs fall back to another call after `ENOSYS`. One that cannot, such as one that
+        // needs `io_uring`, may crash without saying why.
         if let Fact::Fallback(call) = fact {
             lines += &format!(
                 "\n  note     a program called {call}, which is not simulated and fails with \

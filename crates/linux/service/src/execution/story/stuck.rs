@@ -1,4 +1,4 @@
-//! Says where the tasks of a run that is stuck are waiting.
+//! Reports where the tasks of a stuck run are waiting.
 //!
 //! A waiting task has no thread, so no stack shows it. But dropping it reveals its `await`s. So
 //! once the run is over, the runtime of each in-process node is shut down while the kernel watches
@@ -28,7 +28,8 @@ pub(in crate::execution) fn may_watch_drops(Job { case, options, .. }: &Job) -> 
 }
 
 impl SharedRun {
-    /// Returns the lines for a report. `body` has the futures that the test's body has left.
+    /// Formats the stuck tasks and threads of each machine for a report. `body` has the unfinished
+    /// futures of the test's body.
     ///
     /// This runs the service's destructors, so it must be the last thing that a run does.
     pub(in crate::execution) fn describe_stuck_tasks(
@@ -64,7 +65,7 @@ impl SharedRun {
             }
         }
 
-        // The reason is about this build, so it is irrelevant if all threads belong to programs,
+        // `why` describes this test binary, so it is irrelevant if all threads belong to programs,
         // which run in other processes.
         let has_own_threads = threads.iter().any(|thread| !thread.is_of_program);
         if has_own_threads && let Err(why) = watch {
@@ -74,7 +75,8 @@ impl SharedRun {
     }
 }
 
-/// Stops all other machines, and tells each runtime to shut down. Returns their machines.
+/// Pauses all machines, then resumes those with a running runtime and tells it to shut down.
+/// Returns the machines that were told to.
 fn dismantle_runtimes(topology: &mut Topology) -> Vec<kernel::Id> {
     for machine in topology.kernel_ids() {
         control::clear_schedule(machine);

@@ -1,7 +1,8 @@
 //! Shows each transaction of SQLite as one event, with the client for which it runs.
 //!
-//! Its writes to the log, the index and the database say little to a reader. A transaction is all
-//! that one thread does to those files until the machine next releases a lock.
+//! SQLite's separate writes to its log, index and database say little to a reader. Here, a
+//! *transaction* is everything that one thread does to those files until the machine next releases
+//! a lock.
 //!
 //! The trace's events do not name their threads, so this also reads the run's [`Effect`]s: its
 //! system calls, in order of time. A *side file* is a log or an index beside a database.
@@ -14,7 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use world::parts::Tag;
 use world::{EventKind, FaultKind, TraceEvent};
 
-/// Replaces the file events of SQLite. A story of a power loss keeps them, as its cause.
+/// Replaces SQLite's file events with one event for each transaction. A run with a power loss keeps
+/// its file events, because they explain the failure.
 pub(in crate::execution) fn join_transactions(
     input: &Input,
     topology: &Topology,
@@ -37,12 +39,13 @@ pub(in crate::execution) fn join_transactions(
         return;
     }
 
-    // The transactions that have their event, and how many effects each machine's events cover.
+    // The transactions that already have an event, and for each machine the index of the first
+    // effect that has not been examined.
     let mut shown = BTreeSet::new();
     let mut seen_until = BTreeMap::new();
     let mut joined = Vec::new();
     for event in std::mem::take(events) {
-        // An effect has the time at which its call began, and an event that of its end.
+        // An effect is timed at the start of its system call, and an event at the end.
         let begun = effects.partition_point(|effect| effect.at <= event.at);
         let is_of_database = cause_of(&event, &effects[..begun])
             .is_some_and(|cause| databases.contains(&(cause.node, database_of(cause))));
@@ -72,7 +75,8 @@ fn transaction_event(
     first: &Effect,
     later: &[Effect],
 ) -> RunEvent {
-    // If the thread's next send goes to a client, it is the reply for which this has run.
+    // If the thread's next send goes to a client, take it for the reply to the request that caused
+    // the transaction.
     let own = later.iter().filter(|other| (other.node, other.thread) == (first.node, first.thread));
     let clients = topology.client_range();
     let next_send = own.filter_map(|other| other.sent).next();

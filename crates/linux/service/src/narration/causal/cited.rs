@@ -4,6 +4,8 @@
 //! An operation's result is only its client's opinion: `ok 3` may rest on the reply `{"code": 1}`.
 //! So the messages behind it are never hidden, however long the trace is. An operation can send
 //! many, and the last ones decide its result. Earlier ones compete for space like any other line.
+//!
+//! A request is *decoded* if its protocol is known, as SQL and HTTP are, and *opaque* otherwise.
 
 use super::{Chooser, Reason, is_operation};
 use explorer::engine::{Intent, Meaning};
@@ -11,9 +13,11 @@ use std::ops::Range;
 use world::EventKind;
 use world::parts::Tag;
 
-/// The most decoded requests of one operation: enough for a read, a write and their `COMMIT`.
+/// The maximum number of decoded requests kept for one operation: enough for a read, a write and
+/// their `COMMIT`.
 const MAX_DECODED: usize = 3;
-/// The most sends of an opaque request, and of its reply. A header often has a send of its own.
+/// The maximum number of sends kept for an opaque request, and likewise for its reply. A header
+/// often has a send of its own.
 const MAX_SENDS: usize = 3;
 
 impl Chooser<'_> {

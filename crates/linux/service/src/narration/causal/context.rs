@@ -1,8 +1,9 @@
 //! Adds the lines around each fault and each cited operation.
 //!
-//! A crash means little unless the trace shows what its machine was doing. So a fault gets its
-//! victims' last messages, writes and log line, and the operations that it may have hit. A cited
-//! operation gets its last messages.
+//! A crash means little unless the trace shows what its machine was doing. So the trace shows the
+//! last messages, writes and log line of each *victim*, a machine that a fault hits, and the
+//! operations that the fault may have hit. It also shows the last messages of each operation that
+//! the verdict cites.
 
 use super::{Chooser, Reason, is_message, is_operation};
 use explorer::engine::Meaning;
@@ -10,18 +11,19 @@ use explorer::story::parts::{FxHashSet, Rank};
 use world::parts::Tag;
 use world::{EventKind, Fault, FaultKind, Faults, Origin, TraceEvent};
 
-/// The most requests that are shown because they were sent again.
+/// The maximum number of requests shown because they were sent again.
 const MAX_RESENT: usize = 4;
-/// The most ends of connections that are shown because they left a request without its reply.
+/// The maximum number of closed connections shown because they left a request unanswered.
 const MAX_HANGUPS: usize = 2;
 
-/// This many of the last cited operations show their messages even if nothing has disturbed them.
+/// This many of the last cited operations show their messages even if none was late or faulted.
 const LAST_CITED: usize = 3;
-/// The most distinct requests of one cited operation.
+/// The maximum number of distinct requests shown for one cited operation.
 const MAX_REQUESTS: usize = 7;
-/// How many of its last messages are shown, in either direction.
+/// How many of a cited operation's last messages are shown, in either direction.
 const LAST_MESSAGES: usize = 3;
-/// The most late messages of an operation or a victim, and the most faults on an operation's.
+/// The maximum number of late messages shown for one operation or victim. Also limits the faults
+/// shown on one operation's messages.
 const MAX_DISTURBED: usize = 2;
 /// How many of a victim's last actions of each kind are shown.
 const LAST_ACTIONS: usize = 2;
@@ -38,15 +40,15 @@ const STALLS: Faults = Faults::of(&[
 /// A kind of event in which a machine takes part.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
-    /// Another machine sends it a message.
+    /// Another machine sends this one a message.
     Incoming,
-    /// It sends a message.
+    /// The machine sends a message.
     Outgoing,
-    /// It writes or syncs a file.
+    /// The machine writes or syncs a file.
     Write,
-    /// It creates, renames or removes a file.
+    /// The machine creates, renames or removes a file.
     NameChange,
-    /// It prints a line that is not a frame of a stack.
+    /// The machine logs a line that is not a stack frame.
     Log,
 }
 
@@ -119,7 +121,8 @@ impl Chooser<'_> {
         self.promote(Vec::from_iter(lines.take(count)), Reason::Context);
     }
 
-    /// Adds the last messages of a cited operation, if one was disturbed or few others follow.
+    /// Adds the last messages of a cited operation, if one of them was late or hit by a fault, or
+    /// if the operation is among the last `LAST_CITED` cited ones.
     fn add_messages_of_operation(&mut self, invoke: usize) {
         let TraceEvent { node: client, origin, .. } = *self.event(invoke);
         let later = invoke + 1..self.lines.len();
@@ -156,7 +159,8 @@ impl Chooser<'_> {
         self.promote(messages.into_iter().rev().take(LAST_MESSAGES), Reason::Related);
     }
 
-    /// Adds what a machine did last before the line `at`, what it missed, and the open operations.
+    /// Adds a machine's last actions before the line `at`, its late messages after that line, and
+    /// each client's latest operation. `hits_disk` says whether the fault can affect files.
     fn add_surroundings(&mut self, at: usize, node: usize, hits_disk: bool) {
         self.add_last_actions(at, node, hits_disk);
 
@@ -175,7 +179,8 @@ impl Chooser<'_> {
         self.promote_nearest_first(latest);
     }
 
-    /// Adds a machine's last actions of each kind, since its start and the run's first call.
+    /// Adds a machine's last actions of each kind before the line `at`. Only those after both its
+    /// latest boot and the run's first call count.
     fn add_last_actions(&mut self, at: usize, node: usize, hits_disk: bool) {
         let is_boot = |line: &usize| {
             let event = self.event(*line);
@@ -185,7 +190,7 @@ impl Chooser<'_> {
         let first_call = (0..at).find(|line| self.event(*line).what == EventKind::Invoke);
         let start = boot.max(first_call.unwrap_or(at));
 
-        // Beside decoded messages, its files matter only if it starts again.
+        // In a trace with decoded requests, the machine's files matter only if it restarts.
         let restarts = (at..self.lines.len()).any(|line| is_boot(&line));
         let shows_files = hits_disk && (!self.is_decoded || restarts);
 

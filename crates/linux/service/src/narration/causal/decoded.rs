@@ -17,13 +17,15 @@ use explorer::story::parts::{FxHashMap, FxHashSet};
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
-/// If the clients make at most this many operations, the case is shrunk and needs them all.
+/// A case with at most this many operations is assumed to be shrunk, so all of them are causes.
+/// Also the maximum number of causes.
 const FEW_OPERATIONS: usize = 6;
-/// The most messages that are shown because one fault has hit them.
+/// The maximum number of requests shown because one fault has hit them.
 const MAX_HIT: usize = 2;
-/// How often a request with the same error is important because of that error.
+/// How many identical failed requests are ranked as important because of their error.
 const MAX_SAME_ERRORS: usize = 2;
-/// How often a request with the same reply is important. Further ones count as retries.
+/// How many identical requests with the same reply are ranked as important. Further ones count as
+/// retries.
 const MAX_IDENTICAL: usize = 3;
 /// How many rounds of a loop over one table or key are important.
 const MAX_ROUNDS: usize = 2;
@@ -33,17 +35,18 @@ const MAX_ROUNDS: usize = 2;
 pub(super) enum Interest {
     /// The operation has probably led to the failure.
     Cause,
-    /// It belongs to the client `final`, which only reads the result.
+    /// The operation belongs to the client `final`, which only reads the result.
     Final,
-    /// It is any other operation, or none has started yet.
+    /// Any other operation. Also applies before the first operation starts.
     None,
 }
 
 /// The targets of the causes' writes.
 #[derive(Default)]
 struct Writes<'a> {
-    /// Their tables, keys and paths.
+    /// The tables, keys and paths that are written.
     objects: FxHashSet<&'a str>,
+    /// The connections on which they are written.
     connections: FxHashSet<u64>,
 }
 
@@ -123,7 +126,7 @@ fn reason_for(
 ) -> Reason {
     let exchange = placed.exchange;
 
-    // Unrelated operations explain nothing. Nor does what an idle system sends too, such as a poll.
+    // Unrelated operations explain nothing, and neither does idle traffic, such as a poll.
     if interest == Interest::None || placed.is_idle {
         return Reason::None;
     }
@@ -221,7 +224,8 @@ impl<'a> Chooser<'a> {
     }
 
     /// Returns the interest of each line: the highest among the operations that were open when the
-    /// latest one started. It outlasts them, because their work can too, as a queued job does.
+    /// latest operation started. The interest lasts until the next one starts, because an
+    /// operation's work, such as a queued job, can continue after its result.
     pub(super) fn interests(&self, causes: &[usize], names: &[String]) -> Vec<Interest> {
         let mut interests = Vec::new();
         let mut open = FxHashMap::default();

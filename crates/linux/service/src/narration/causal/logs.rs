@@ -1,4 +1,4 @@
-//! Chooses the log lines of a trace: errors, and the last words of a machine that stops answering.
+//! Chooses the log lines of a trace: errors, and the last output of a machine that stops answering.
 //!
 //! Programs print free text, so errors are recognized by their words.
 
@@ -9,13 +9,13 @@ use explorer::story::parts::{FxHashSet, Line, Rank, log_events};
 use serde_json::Value;
 use world::{EventKind, TraceEvent};
 
-/// How many of the first errors are shown, of the last ones, and of the uncaught ones.
+/// The limit for each of three sets of errors: the first, the last and the uncaught ones.
 const MAX_ERRORS: usize = 4;
 /// How many of the first errors are as important as a change of data.
 const MAX_FIRST_ERRORS: usize = 2;
-/// The most log lines of a machine that has stopped answering.
+/// The maximum number of log lines shown for a machine that has stopped answering.
 const MAX_LAST_WORDS: usize = 3;
-/// The most other log lines.
+/// The maximum number of log lines shown that are not errors.
 const MAX_OTHERS: usize = 8;
 
 /// Returns a line for each log event.
@@ -34,14 +34,15 @@ pub(super) fn lines(events: &[TraceEvent]) -> impl Iterator<Item = Line> {
     })
 }
 
-/// Puts the level and the message of a log line in JSON first, so that cutting it keeps them.
+/// Reorders a JSON log line so that its level and message come first and survive truncation.
+/// Returns `None` if the line is not a JSON object with both.
 fn message_first(line: &str) -> Option<String> {
     let mut fields: serde_json::Map<_, _> = serde_json::from_str(line).ok()?;
     let mut take = |keys: &[&str]| keys.iter().find_map(|key| fields.remove(*key));
     let message = take(&["msg", "message", "event"])?;
     let level = take(&["level", "severity", "levelname"])?;
 
-    // These are the numbers of pino and bunyan.
+    // pino and bunyan use numeric levels.
     let level = match level.as_u64() {
         Some(50..) => "error",
         Some(40..) => "warn",
@@ -51,7 +52,7 @@ fn message_first(line: &str) -> Option<String> {
     Some(one_line(&format!("{level}: {} {}", message.as_str()?, Value::from(fields))))
 }
 
-/// Returns whether a log line reports a problem, and is no frame of a stack.
+/// Returns whether a log line reports a problem and is not a stack frame.
 pub(super) fn is_error(line: &str) -> bool {
     const WORDS: [&str; 10] = [
         "critical",
@@ -89,11 +90,11 @@ impl Chooser<'_> {
             logs.iter().partition(|line| is_error(&self.lines[**line].text));
         self.add_errors(&errors);
 
-        // The frames of a stack would take all of the following lines.
+        // Skip stack frames, which would use up the limits below.
         let is_frame = |line: &usize| self.lines[*line].text.starts_with(' ');
         others.retain(|line| !is_frame(line));
 
-        // The last words of a machine that has stopped answering say why.
+        // The last output of a machine that has stopped answering often explains why.
         let silent = self.silent_machine();
         let mut last_words = logs;
         last_words.retain(|line| Some(self.lines[*line].node) == silent && !is_frame(line));

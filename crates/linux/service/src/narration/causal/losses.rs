@@ -8,15 +8,17 @@ use super::{Chooser, Reason};
 use history::sort::SortIndirectly as _;
 use world::parts::Tag;
 
-/// The most rereads that are shown.
+/// The maximum number of rereads shown.
 const MAX_REREADS: usize = 4;
-/// The same if an error names a reread file, which then probably explains the failure.
+/// The maximum number of rereads shown if a logged error names one of their files. That file
+/// probably explains the failure.
 const MAX_REREADS_IF_NAMED: usize = 2;
-/// The most lost writes that are shown for one reread.
+/// The maximum number of lost writes shown for one reread.
 const MAX_LOSSES_PER_REREAD: usize = 2;
-/// The most other lost writes.
+/// The maximum number of lost writes shown besides those of the rereads.
 const MAX_OTHER_LOSSES: usize = 4;
-/// If they do not all fit, each loss that is shown for a reread displaces this many of them.
+/// If the other lost writes exceed `MAX_OTHER_LOSSES`, each loss shown for a reread lowers that
+/// limit by this much.
 const DISPLACED_PER_LOSS: usize = 2;
 
 /// A restarted program's use of a damaged file. More important ones compare greater.

@@ -14,6 +14,9 @@
 //!
 //! `rows` then fills the trace with the lines that have the best reasons. No verdict depends on any
 //! of this.
+//!
+//! An operation is *cited* if the verdict names it. A request is *decoded* if its protocol is
+//! known, and *opaque* otherwise.
 
 mod cited;
 mod context;
@@ -34,40 +37,42 @@ use std::collections::BTreeMap;
 use world::parts::Tag;
 use world::{EventKind, Fault, Origin, TraceEvent};
 
-/// The preemptions of a run are shown if it has at most this many. It has then been shrunk, and the
-/// failure needs them all.
+/// A run's preemptions are shown only if it has at most this many. Such a case has probably been
+/// shrunk, so the failure needs them all.
 const MAX_PREEMPTIONS: usize = 6;
 
 /// Why a line is shown. Later variants are hidden first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
-    /// It is a fault, or an operation that the verdict cites.
+    /// A fault, or an operation that the verdict cites.
     Decisive,
-    /// It is the request or the reply of such an operation, or belongs to a related one.
+    /// The request or the reply of a cited operation, or a line of a related operation.
     Cited,
-    /// It names a new leader, or shows which machine has served a cited operation in such a run.
+    /// A log line that names a new leader. In a run with elections, also the request that shows
+    /// which machine served a cited operation.
     Election,
-    /// It is what a fault has hit or destroyed, or the end of a fault.
+    /// Something that a fault has hit or destroyed, or the end of a fault.
     Context,
-    /// It is a statement that may have decided a race.
+    /// A statement that may have decided a race.
     Race,
-    /// It is a decoded request that changes data or fails, or one of the first errors.
+    /// A decoded request that changes data or fails, or one of the first logged errors.
     Change,
-    /// It reads the same data, or begins such a transaction.
+    /// A read of data that is also written, or the start of a transaction on a connection that
+    /// writes.
     Dependency,
-    /// It is an error, or happened during a fault or a cited operation.
+    /// A logged error, or an event during a fault or a cited operation.
     Related,
-    /// It is another operation.
+    /// An operation that the verdict does not cite.
     Operation,
-    /// It is anything else that an important operation has caused.
+    /// Any other consequence of an operation that probably led to the failure.
     Step,
-    /// It is a decoded request that reads the final state.
+    /// A decoded request that reads the final state.
     Final,
-    /// There is space for it.
+    /// Any other line, shown only if space is left.
     Background,
-    /// There is space for it, and it changes a file.
+    /// A change to a file, shown only if space is left.
     Disk,
-    /// It repeats or is implied by another line, or precedes the first call.
+    /// A line that is never shown: it repeats or is implied by another, or precedes the first call.
     None,
 }
 
@@ -157,7 +162,7 @@ impl<'a> Chooser<'a> {
         let statements = requests.iter().filter(|request| !request.exchange.is_http);
         let databases = FxHashSet::from_iter(statements.map(|request| request.server));
         lines.retain(|line| match run.meanings.get(&line.event) {
-            // Its decoded request takes its place.
+            // The decoded request's line replaces this one.
             Some(meaning) => *meaning != Meaning::Decoded,
             // A database's own files matter only if a fault has touched them.
             None if databases.contains(&line.node) && is_disk(&events[line.event]) => {
@@ -232,7 +237,7 @@ impl<'a> Chooser<'a> {
         }
     }
 
-    /// Gives each line the reason that it has by itself.
+    /// Gives each line its initial reason, from its own event and rank.
     fn assign_first_reasons(&mut self) {
         let is_start =
             |event: &TraceEvent| matches!(event.what, EventKind::Invoke | EventKind::Fault);

@@ -11,17 +11,18 @@ use explorer::story::parts::{FxHashMap, FxHashSet, clip};
 use explorer::story::servers;
 use world::{EventKind, TraceEvent};
 
-/// A system is *quiet* this long after an operation, a fault or a start, in nanoseconds.
+/// A system is *quiet* once this many nanoseconds have passed since the last operation, fault or
+/// boot.
 const QUIET_AFTER: u64 = 500_000_000;
-/// A text of at most this length, such as `"PING"` or `c0 00`, has no space for an id.
+/// The maximum length of a keepalive, such as `"PING"` or `c0 00`. It is too short to hold an id.
 const MAX_KEEPALIVE: usize = 8;
 /// A longer word is probably a random id, even without a digit.
 const MAX_WORD: usize = 20;
-/// How often a machine's messages of one shape are important, between two operations or faults.
+/// How many messages of one [`shape`] and link are promoted between two operations or faults.
 const MAX_SAME: usize = 2;
-/// The most lines by which opaque messages make a trace longer.
+/// The maximum number of lines that opaque messages add to a trace's length.
 const MAX_EXTRA_LINES: usize = 12;
-/// The characters at the end of a line that are never cut. They say where its message went.
+/// How many characters at the end of a line are never cut, because they name the receiver.
 const KEPT_END: usize = 44;
 
 /// Returns a message's text, without the note that it was late.
@@ -29,8 +30,8 @@ fn contents(event: &TraceEvent) -> &str {
     event.text.split(" ✗ ").next().unwrap_or_default()
 }
 
-/// Returns what stays the same when a message is repeated with other ids. Without any text, its
-/// bytes are all that can tell it from another.
+/// Returns a message's *shape*: its words without ids, which stay the same when it is repeated. A
+/// message without quoted text is returned whole, since only its bytes distinguish it.
 fn shape(event: &TraceEvent) -> String {
     let text = contents(event);
     if !text.contains('"') {
@@ -152,7 +153,8 @@ impl Chooser<'_> {
                 let count = counts.entry(shape(event)).or_insert(0);
                 *count += 1;
 
-                // Each operation may queue a job that is delivered late, or more than once.
+                // Each operation may queue a job that is delivered late, or more than once. So a
+                // shape is idle only if it is more frequent than such jobs explain.
                 let is_keepalive = contents(event).len() <= MAX_KEEPALIVE;
                 let explained = if is_keepalive { 1 } else { MAX_SAME * operations };
                 if is_starting || *count > explained {
@@ -163,8 +165,10 @@ impl Chooser<'_> {
         idle
     }
 
-    /// Returns the idle ones among some messages. A burst between two machines is idle only as a
-    /// whole, or else a publish would lose its `+OK` because a ping gets that too.
+    /// Returns those `messages` that are idle, given the idle `shapes`.
+    ///
+    /// A burst between two machines is idle only if all of its messages are. Otherwise the `+OK`
+    /// after a publish would be hidden, because a ping is answered with `+OK` too.
     fn idle_lines(&self, messages: &[usize], shapes: &FxHashSet<String>) -> FxHashSet<usize> {
         let mut links = FxHashMap::<_, Vec<usize>>::default();
         for &line in messages {

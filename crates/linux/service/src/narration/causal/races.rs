@@ -17,10 +17,11 @@ use history::sort::SortIndirectly as _;
 use std::collections::BTreeMap;
 use world::EventKind;
 
-/// The most lines with a differing result, and the most with conflicting reads and writes.
+/// The maximum number of lines kept because their result differs from a serial run's.
 const MAX_DIFFERING: usize = 8;
+/// The maximum number of lines kept as conflicting reads and writes.
 const MAX_CONFLICTING: usize = 12;
-/// The most lines of one object with a differing result, with a read, and with a write.
+/// The limit for each of three sets of one object's lines: differing results, reads and writes.
 const MAX_PER_OBJECT: usize = 3;
 
 /// Stands for the operation behind a statement, which the traffic does not name. Concurrent
@@ -28,7 +29,7 @@ const MAX_PER_OBJECT: usize = 3;
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Party {
     connection: u64,
-    /// The number of operations that have started.
+    /// The number of operations that had started before the statement.
     invoked: usize,
 }
 
@@ -40,13 +41,14 @@ struct Access<'a> {
 }
 
 impl Access<'_> {
-    /// Returns its object without ids, so that `job:17` and `job:18` count as one.
+    /// Returns the accessed object without ids, so that `job:17` and `job:18` count as one.
     fn family(&self) -> String {
         let words = self.placed.exchange.object.split([':', '_', '.', '/']);
         words.filter(|word| !word.contains(char::is_numeric)).collect()
     }
 
-    /// Returns whether it reads the object that another party writes, if only in a join.
+    /// Returns whether this access reads the object that another party writes in `write`. Naming
+    /// the table in a join counts as reading it.
     fn conflicts_with(&self, write: &Self) -> bool {
         let read = self.placed.exchange;
         let object = &write.placed.exchange.object;

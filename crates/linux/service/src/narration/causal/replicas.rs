@@ -1,4 +1,4 @@
-//! Chooses the lines that tell a failover in a replicated system.
+//! Chooses the lines that show a failover in a replicated system.
 //!
 //! After a failover, the first thing that a reader wants to know is who took over, and when. Only
 //! the servers' logs say that. No verdict depends on these words. Next comes which machine has
@@ -11,8 +11,7 @@ use history::sort::SortIndirectly as _;
 use world::EventKind;
 use world::parts::Tag;
 
-/// The words of lines about elections. Those of the first list name the result, and those of the
-/// second may only be a step towards it.
+/// Phrases in log lines that announce the result of an election.
 const RESULTS: [&str; 7] = [
     "switch-master",
     "became leader",
@@ -22,12 +21,14 @@ const RESULTS: [&str; 7] = [
     "promoted",
     "is the leader",
 ];
+/// Words in log lines that may only show a step toward that result.
 const STEPS: [&str; 4] = ["leader", "elect", "promot", "failover"];
 
-/// The most such lines of a trace, and the most between two faults.
+/// The maximum number of log lines about elections in a trace.
 const MAX_LINES: usize = 8;
+/// The maximum number of log lines about elections between two faults.
 const MAX_PER_FAULT: usize = 2;
-/// The most cited operations whose servers are shown.
+/// The maximum number of cited operations whose servers are shown.
 const MAX_CITED: usize = 4;
 
 /// How well a log line shows a change of leader, from best to worst.
@@ -39,7 +40,7 @@ enum Relevance {
 
 fn relevance(text: &str) -> Option<Relevance> {
     let text = text.to_lowercase();
-    // A word must start there, or every `SELECT` would be an election.
+    // Match only at the start of a word, or `SELECT` would match "elect".
     let has = |word: &&str| {
         text.match_indices(word).any(|(at, _)| !text[..at].ends_with(char::is_alphabetic))
     };
@@ -86,7 +87,8 @@ impl Chooser<'_> {
             counts[candidate.faults] <= MAX_PER_FAULT
         });
         for Candidate { relevance, line, .. } in candidates.into_iter().take(MAX_LINES) {
-            // A trace that is not shrunk has more context than lines, so a result must come first.
+            // In a case that is not shrunk, context alone can fill the trace. So an election's
+            // result must outrank it.
             let reason =
                 if relevance == Relevance::Result { Reason::Election } else { Reason::Change };
             self.promote([line], reason);
@@ -110,8 +112,8 @@ impl Chooser<'_> {
         }
     }
 
-    /// Gives the undecoded messages between the members of a group the last place, if the trace
-    /// cannot show all that it would like to.
+    /// Gives the lowest priority to opaque messages between members of one group, such as `db-1`
+    /// and `db-2`, if the trace has no space for all lines up to `Reason::Step`.
     pub(super) fn demote_replication(&mut self, names: &[String]) {
         let wanted = self.reasons.iter().filter(|reason| **reason <= Reason::Step).count();
         if wanted <= Reason::Step.max_length(self.is_decoded) {

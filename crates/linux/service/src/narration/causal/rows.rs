@@ -12,9 +12,9 @@ use history::sort::SortIndirectly as _;
 use world::EventKind;
 use world::parts::Tag;
 
-/// The most lines of a trace with decoded messages, unless more are decisive.
+/// The maximum length of a trace with decoded requests, unless more lines are decisive.
 const MAX_DECODED: usize = 38;
-/// Such a trace is not shortened below this many lines to make space for their replies.
+/// The minimum number of lines to select when such a trace is shortened to fit separate replies.
 const MIN_DECODED: usize = MAX_DECODED / 2;
 
 /// The kinds of hidden lines, in the order of the summary.
@@ -24,7 +24,7 @@ const LOG_LINE: &str = "log line";
 const REQUEST: &str = "request";
 const OTHER: &str = "other event";
 
-/// How soon a line is shown. Smaller values come first.
+/// The order in which lines are selected. Smaller values come first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Priority {
     reason: Reason,
@@ -122,8 +122,8 @@ impl Chooser<'_> {
 
         let mut chosen = Vec::new();
         for (position, &line) in shown.iter().enumerate() {
-            // The first shown line of a group counts its hidden ones. But a count must not move a
-            // message or a write past another line.
+            // The first shown line of a group gets the count of its hidden repeats. Except for
+            // logs, only repeats before the next shown line count, so that no event seems to move.
             let mut repeats = hidden_by_group.remove(&self.groups[line]).unwrap_or_default();
             if !self.event(line).is_log() {
                 let next = shown.get(position + 1).copied().unwrap_or(usize::MAX);

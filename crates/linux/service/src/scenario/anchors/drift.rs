@@ -1,8 +1,9 @@
-//! Tells whether the faults of a saved case still strike where they did.
+//! Checks whether the faults of a saved case still strike at the same events.
 //!
-//! A case that passes after an edit shows a fix only if it still does what it did. Otherwise it has
-//! *drifted*. An [anchored](anchors) fault has drifted if its event no longer happens. For any
-//! other, the saved case stores a *witness*, the last effect before it, which a replay compares.
+//! A case that passes after an edit proves a fix only if it still exercises the same events.
+//! Otherwise it has *drifted*. An [anchored](anchors) fault has drifted if its event no longer
+//! happens. For any other fault, the saved case stores a *witness*: the last effect before the
+//! fault, which a replay compares with its own.
 
 use super::{Anchor, Timeline};
 use crate::scenario::config::{Preemption, Rule, Settings};
@@ -17,7 +18,7 @@ use world::{Edge, Origin, Place};
 /// The most events that a description of drift lists.
 const MAX_LISTED: usize = 4;
 
-/// Describes each fault and preemption whose event has not happened, and what has instead.
+/// Describes each fault and preemption whose event did not happen, and what happened instead.
 pub(crate) fn lost_anchors(case: &ServiceCase, traced: &Traced) -> Vec<String> {
     let run = Timeline::new(case, traced);
     anchors::of(case).filter_map(|anchor| describe_if_lost(anchor, case, &run)).collect()

@@ -1,4 +1,4 @@
-//! Addresses faults, calls and preemptions by meaning: by an earlier event, and a delay.
+//! Defines anchors, which place a fault, a call or a preemption at a delay after an earlier event.
 //!
 //! A time or a count of system calls changes with every edit of the code, and with every call that
 //! the shrinker removes. "After the server's first reply since call 1" does not.
@@ -27,7 +27,7 @@ use std::fmt;
 use std::time::Duration;
 use world::{Edge, Origin};
 
-/// The operations of a script or a final command have higher ids than this, and are in no case.
+/// Ids above this belong to the operations of a script or a final command, which no case lists.
 const FIRST_SCRIPTED: u32 = 1000;
 
 /// How long past its own time a call waits for its anchor, whose event may never come.
@@ -41,9 +41,9 @@ pub struct Anchor {
     /// event's thread is suspended for `delay`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub places: Option<Origin>,
-    /// The call, the fault or the first boot from which events and time count.
+    /// The call, the fault or the first boot from which events are counted and time is measured.
     pub since: Origin,
-    /// Whether they count from the end of that call instead.
+    /// Whether counting starts at the end of the call `since`, instead of at its start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_ended: bool,
     /// The time after the event, or after `since` if there is none.
@@ -58,19 +58,19 @@ pub struct Anchor {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Event {
-    /// Where its thread stops for a fault without a delay.
+    /// Whether a fault without a delay strikes before, during or after the effect.
     pub edge: Edge,
     /// The machine's name.
     pub machine: String,
-    /// Its label.
+    /// The effect's label.
     pub does: String,
-    /// Its position among those with that label, from 1.
+    /// The effect's position among the machine's effects with that label, counted from 1.
     pub nth: u32,
     /// For a held message, the longest wait for its sender to close the connection. The anchor's
     /// delay counts from the end of that wait.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "humantime_serde")]
     pub awaits_close: Option<Duration>,
-    /// Its name in the sweep, such as `4 of 6 of buy, at shop: write orders`.
+    /// The effect's name in the systematic search, such as `4 of 6 of buy, at shop: write orders`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,
 }

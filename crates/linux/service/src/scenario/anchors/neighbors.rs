@@ -1,8 +1,11 @@
-//! Variants of a saved case that may reach its bug again after the code has changed. They keep its
-//! seed, and so its operations.
+//! Generates variants of a saved case that may reach its bug again after the code has changed. The
+//! variants keep the case's seed, and therefore its operations.
 //!
 //! An edit may only have moved the bug: by a system call, a message or a few milliseconds. So each
 //! *neighbor* moves one part of the case a little: a fault, a preemption, a lost write or a call.
+//!
+//! A part is *anchored* if the case places it after a labeled event, instead of at a time. An
+//! *effect* is a system call that others can observe, such as a send or a write.
 
 use super::derive::hold;
 use super::{Anchor, Effect, Event, Timeline};
@@ -21,23 +24,25 @@ const COUNTS: [i32; 6] = [1, -1, 2, -2, 3, 4];
 /// The changes to a time, the likeliest first.
 const MILLISECONDS: [i32; 12] = [4, -4, 1, -1, 8, -8, 16, -16, 32, -32, 64, -64];
 
-/// The most neighbors of a case without preemptions. A fault has far fewer likely places.
+/// The maximum number of neighbors of a case without preemptions. A fault has far fewer likely
+/// places than a preemption.
 pub(in crate::scenario) const MAX_WITHOUT_PREEMPTIONS: usize = 16;
 
-/// The most other events to which one fault or preemption is moved.
+/// The maximum number of other events to which one anchored fault is moved.
 const MAX_EVENTS: usize = 8;
-/// The most effects among which those events are chosen.
+/// How many of a machine's effects are searched for those events.
 const MAX_EFFECTS: usize = 4 * MAX_EVENTS;
-/// The most long preemptions to try, and the most among which they are chosen.
+/// The maximum number of *holds* to try. A hold is one long, anchored preemption.
 const MAX_HOLDS: usize = 2 * MAX_EVENTS;
+/// The maximum number of candidates from which the holds are chosen.
 const MAX_HOLD_CANDIDATES: usize = 8 * MAX_EVENTS;
 /// A fault on a connection is tried at each of this many replies and requests.
 const MAX_MESSAGES: u32 = 4;
 /// The number of other choices of lost writes to try.
 const LOSS_VARIANTS: u32 = 6;
 
-/// Returns the neighbors of a case, given its run that passes. Each of its parts gets its likeliest
-/// change before any gets a second one.
+/// Returns the neighbors of a case, given the run in which it now passes. Each part of the case
+/// gets its likeliest change before any part gets a second one.
 pub(in crate::scenario) fn neighbors(
     case: &ServiceCase,
     run: &Timeline,
@@ -158,7 +163,8 @@ fn similar_events(old: &Event, since: Origin, run: &Timeline) -> Vec<Event> {
     let own = run.effects(since, u64::MAX).filter(|effect| run.host(effect.node) == old.machine);
     let mut events: Vec<_> =
         own.take(MAX_EFFECTS).map(|effect| run.event(since, effect, old.edge)).collect();
-    // The fault may have prevented later events, so they are known only by their counts.
+    // The fault may have prevented later events, so the run cannot show them. Also try the next two
+    // occurrences of the same label.
     events.extend([1, 2].map(|by| Event {
         nth: old.nth.saturating_add(by),
         step: None,
@@ -173,8 +179,8 @@ fn similar_events(old: &Event, since: Origin, run: &Timeline) -> Vec<Event> {
     events.into_iter().filter(|event| event != old).take(MAX_EVENTS).collect()
 }
 
-/// Moves a fault on a connection to each of the next replies and requests. Its own run lacks the
-/// messages that it has prevented, so they are known only by their counts.
+/// Moves a fault on a connection to each of the next replies and requests. They are addressed by
+/// count, because the failing connection may have kept them out of the recorded run.
 fn counted_breaks(case: &ServiceCase, node: usize, old: ServiceFault) -> Vec<Neighbor> {
     let FaultEffect::Break { phase, breakage, .. } = old.effect else { return Vec::new() };
     let others = anchors::of(case).filter(|anchor| anchor.places != Some(Origin::Fault(old.id)));
@@ -270,7 +276,7 @@ fn losses(case: &ServiceCase) -> Vec<Neighbor> {
                 continue;
             }
 
-            // The variants take turns: a random loss, or the listed one moved to later writes.
+            // Alternate between a random loss and the listed loss moved to later writes.
             if step.is_multiple_of(2) {
                 choices.lost = None;
                 choices.loss_seed = Some(step);

@@ -1,4 +1,4 @@
-//! When the calls and faults of a case have happened in one of its runs, among its effects.
+//! Records when the calls, faults and effects of a case happened in one run.
 //!
 //! An *effect* is a system call that others can observe, such as a send or a write.
 //! [Anchors](super) are derived from these times. All are in nanoseconds of simulated time.
@@ -18,16 +18,16 @@ use world::{Edge, EventKind, Origin};
 /// A [`kernel::Effect`] on a node or a client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Effect {
-    /// Its time, in nanoseconds.
+    /// The time of the system call, in nanoseconds.
     pub at: u64,
-    /// Its machine.
+    /// The machine that makes the call.
     pub node: NodeId,
     pub(crate) thread: u32,
-    /// What it does, as an anchor names it.
+    /// The label by which an anchor names the effect.
     pub label: String,
     /// The id of the fault that was placed at it.
     pub(crate) fault: Option<u32>,
-    /// Where it goes, if it is a send over TCP.
+    /// The destination, if the effect is a send over TCP.
     pub sent: Option<Transmission>,
     /// How often its machine has released a file lock, or emptied a file by opening it.
     pub epoch: u64,
@@ -64,9 +64,9 @@ impl Effect {
 pub struct Transmission {
     /// The receiver.
     pub to: NodeId,
-    /// One direction of a connection. It is even toward the end that has connected.
+    /// The id of one direction of a connection. It is even for the direction from server to client.
     pub stream: u64,
-    /// Whether it opens an HTTP/1 message, which an error can replace.
+    /// Whether the send starts an HTTP/1 message, which an error reply can replace.
     pub is_answerable: bool,
 }
 
@@ -79,10 +79,10 @@ pub struct Invocation {
     pub text: String,
 }
 
-/// What a recorded run tells about its case, besides its events.
+/// The facts that a recorded run reports about its case, besides its events.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Insight {
-    /// What the machines have done, in order.
+    /// The effects of all machines, in order of time.
     pub effects: Vec<Effect>,
     /// The calls that the verdict cites.
     pub(crate) cited: Vec<u32>,
@@ -98,7 +98,7 @@ pub struct Insight {
     pub names: BTreeMap<u64, String>,
     /// When each decoded message that commits a write was sent.
     pub commits: Vec<u64>,
-    /// What its breakpoints have seen.
+    /// The observations of the run's breakpoints.
     pub(crate) survey: Survey,
 }
 

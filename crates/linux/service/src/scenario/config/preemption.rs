@@ -17,7 +17,7 @@ pub(crate) struct Preemption {
     pub(crate) incarnation: u32,
     /// The thread, counted from 0 in the order in which the process started them.
     pub(crate) thread: u32,
-    /// The number of threads and processes that it has started before `call` begins to count.
+    /// How many threads and processes the thread has started at the point from which `call` counts.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) children: u32,
     /// The thread's system call, counted from 1. Call 0 is the start of the thread.
@@ -25,15 +25,15 @@ pub(crate) struct Preemption {
     pub(crate) call: u32,
     /// Whether the thread is preempted after the system call or the access, rather than before it.
     pub(crate) after: bool,
-    /// If set, the thread first runs on from that call to this place.
+    /// If set, the thread continues past the system call, and is preempted at this instruction.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) instruction: Option<Instruction>,
-    /// If set, this is the place, and `call` has no meaning.
+    /// If set, the thread is preempted at this access to an atomic, and `call` is ignored.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) atomic: Option<Place>,
     /// How long the thread is suspended. With zero, it only yields to the threads that are ready.
     pub(crate) delay_us: u64,
-    /// The thread that runs next, if that is ready.
+    /// The thread to run next, provided that it is ready.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) successor: Option<u32>,
 }
@@ -69,7 +69,7 @@ impl fmt::Display for Access {
 /// What a run knows about the place of a preemption.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Surroundings<'a> {
-    /// The name of the thread's last system call. Its start has none.
+    /// The name of the thread's last system call, or `None` at the thread's start.
     pub(crate) call: Option<&'a str>,
     /// The file or the socket of that call.
     pub(crate) target: Option<&'a str>,
@@ -83,7 +83,7 @@ impl Preemption {
         self.instruction.is_some() || self.atomic.is_some()
     }
 
-    /// Describes it. The code comes early, because a story cuts long lines.
+    /// Describes the preemption. The source location comes early, because a trace cuts long lines.
     pub(crate) fn describe(&self, surroundings: Surroundings<'_>) -> String {
         let length = match (self.delay_us, self.successor) {
             (0, Some(successor)) => format!("for thread {successor}"),
@@ -103,7 +103,7 @@ impl Preemption {
         }
     }
 
-    /// Describes its system call, and the instruction after that.
+    /// Describes the preemption's system call and, if set, its instruction after that call.
     fn moment(&self, side: &str, Surroundings { call, target, .. }: Surroundings<'_>) -> String {
         let target = target.map(|target| format!(" of {target}")).unwrap_or_default();
         let since = match self.children {

@@ -1,4 +1,4 @@
-//! The rules by which a machine's threads are preempted between system calls, at random.
+//! Defines how a machine's threads are preempted at random between system calls.
 //!
 //! These are the saved forms of the kernel's types. A *breakpoint* stops a thread at an access to
 //! an atomic or a lock, where a *picker* decides whether to preempt it.
@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Breakpoints {
-    /// The id of the client's call at whose start they are set, unless they are there at once.
+    /// The id of the client's call at whose start the breakpoints are set. With `None`, they are
+    /// set from the beginning.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) since_call: Option<u32>,
-    /// They are removed after this many hits.
+    /// The number of hits after which the breakpoints are removed.
     pub(crate) budget: u32,
     /// Whether the first thread belongs to a test's harness, and never stops.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -29,6 +30,6 @@ pub(crate) struct Breakpoints {
 pub(crate) enum Picker {
     /// Probabilistic concurrency testing: threads have random priorities, which change at random.
     Pct { seed: u32, depth: u32, steps: u32 },
-    /// Holds threads at one in so many sites, each with its callers.
+    /// Delays threads at one in `one_in` *paths*. A path is a breakpoint's site with its callers.
     Paths { seed: u32, one_in: u32, draws_rounds: bool, delay_us: u32 },
 }

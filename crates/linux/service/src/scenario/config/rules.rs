@@ -4,6 +4,11 @@
 //! follows only the rules that existed by then. Code asks [`follows`](super::Settings::follows),
 //! and never compares revisions itself.
 //!
+//! The rules use these terms. An *effect* is a system call that others can observe, and anchors
+//! find it by its *label*, so a change to labels needs a rule. A *late reading* reads the system's
+//! state again long after the faults. A *patient run* is a rerun that gives the system more time to
+//! recover.
+//!
 //! To change how cases run, add a [`Rule`] with the revision after the last released one, and raise
 //! [`REVISION`] to that. Never change the revision of a released rule.
 
@@ -15,7 +20,7 @@ pub(crate) const REVISION: u32 = 7;
 pub(crate) enum Rule {
     /// Compose services restart and get healthy as under Docker. Before, they had no life cycle.
     DockerLifecycle,
-    /// A long wait for a machine looks less and less often. Before, it kept its first interval.
+    /// A long wait for a machine polls at growing intervals. Before, the interval was constant.
     SlowingPolls,
     /// An effect's label has no length byte. The kernel's flag for that also makes each machine
     /// rotate a name's addresses by itself, and speeds up a loop that reads a clock.
@@ -28,7 +33,8 @@ pub(crate) enum Rule {
     /// `[requests]` reads the state again long after the faults, empties pools, and keeps the
     /// setup's writes whole. Before, it had a fixed number of attempts after the faults.
     LateReadings,
-    /// `[requests]` reports the failure of its patient run. Before, it reported that of the first.
+    /// `[requests]` reports the failure of its patient run. Before, it reported that of the case's
+    /// first run.
     PatientReports,
     /// `[requests]` checks recovery even if the replies differ.
     RecoveryPastReplies,
@@ -49,11 +55,11 @@ pub(crate) enum Rule {
     /// `[requests]` repeats a request only after the late reading. It also repeats links, and
     /// renews sessions.
     RepeatsAfterReading,
-    /// An effect's label has no credential that the run has met. A journey's labels never had.
+    /// An effect's label omits any credential that the run has seen. A journey's labels always did.
     MaskedCredentials,
 
-    /// A cluster's commands are sampled on every server, and an update with a new look is read
-    /// back. Before, there was one sample.
+    /// A cluster's commands are sampled on every server, and an update whose output matches no
+    /// sample is read back. Before, there was one sample.
     SamplesEveryServer,
     /// A sleep gets its timer slack once. Before, consecutive ones got it up to 16 times.
     SingleSlack,
@@ -70,9 +76,9 @@ pub(crate) enum Rule {
     /// A Rust test's servers must answer again, and close the connections that clients have left.
     FinalChecks,
 
-    /// A repeated string instruction is one step. Before, each of its rounds was.
+    /// A repeated string instruction counts as one step. Before, each iteration did.
     WholeStrings,
-    /// A preemption that an edit has moved is searched for, and is no drift.
+    /// A replay searches for a preemption that an edit has moved, instead of reporting drift.
     AnchoredPreemptions,
     /// A system's machines get `TRIBUNAL_MEMBERS`, which moves their stacks.
     MemberNames,

@@ -33,7 +33,8 @@ pub(super) struct Table {
     anchors: Vec<Anchor>,
 }
 
-/// Tells the two forms apart by their type. `untagged` would hide where a table is wrong.
+/// Distinguishes a name from a table by its type. With `untagged`, the error for an invalid table
+/// would not say which key is wrong.
 struct NameOrTable;
 
 impl<'de> Visitor<'de> for NameOrTable {

@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The settings of a case. The default is that of the oldest cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Settings {
-    /// The revision of the [rules](Rule) under which it was drawn.
+    /// The revision of the [rules](Rule) under which the case was generated.
     pub(crate) revision: u32,
     /// Whether calls start at their exact times. In older cases they wait for the next millisecond
     /// of their client's timer.
@@ -25,22 +25,25 @@ pub(crate) struct Settings {
     /// The startup that the case shares with others.
     /// Without this, the case's seed and faults apply from the first moment.
     pub(crate) start: Option<Start>,
-    /// How long a system gets to answer again after the heal. Without this, it need not.
+    /// How many seconds a system gets to answer again after the heal. With `None`, it is not
+    /// required to answer.
     pub(crate) extra_wait_s: Option<u32>,
     /// How long the recovery phase watches a system in which no supervised machine has restarted.
     /// Without this, the case has no such phase.
     pub(crate) watch_s: Option<u32>,
-    /// Whether programs resolve names through DNS, and not through `/etc/hosts`.
+    /// Whether programs resolve names through DNS instead of `/etc/hosts`.
     pub(crate) name_server: bool,
     /// Whether a closure with two versions keeps its version when it crashes.
     pub(crate) pins_versions: bool,
-    /// Whether its disks are prepared with its own values of the settings that vary.
+    /// Whether the disks are prepared with this case's values of the varied settings.
     pub(crate) varies_disks: bool,
-    /// Whether services start as soon as their plain dependencies have.
+    /// Whether services start as soon as their *plain* dependencies have started. Those are the
+    /// dependencies that only have to start, not to become healthy.
     pub(crate) eager: bool,
     /// When the wall clocks start, in seconds since 1970.
     pub(crate) date: Option<u64>,
-    /// How much later than usual they start. Only the other start of serial runs has this.
+    /// An offset in seconds that is added to the wall clocks' start. Only the alternative start of
+    /// serial runs sets it.
     pub(crate) date_delay_s: Option<u64>,
     /// Whether the test is its own client.
     pub(crate) solo: bool,
@@ -189,7 +192,8 @@ pub(crate) fn set_values(nodes: &mut [Config], values: BTreeMap<String, String>)
     }
 }
 
-/// Keeps all that applies to the whole of a case whose machines have been rearranged.
+/// Copies everything that applies to the whole case from the `old` machines, after they have been
+/// rearranged into `nodes`.
 pub(crate) fn inherit(nodes: &mut [Config], old: &[Config]) {
     Settings::update(nodes, |settings| *settings = Settings::of(old));
     set_anchors(nodes, anchors(old).to_vec());
@@ -214,7 +218,7 @@ mod tests {
         let text = toml::to_string(&old[0]).expect("text");
         assert_eq!(toml::from_str::<Config>(&text).expect("a machine"), old[0]);
 
-        // What derives from the case, such as its start, must equal that of a new one.
+        // Values derived from an old case, such as its start, must equal those of a new case.
         Settings::update(&mut old, |_| {});
         assert_eq!(old, new);
     }

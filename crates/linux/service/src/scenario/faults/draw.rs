@@ -17,14 +17,16 @@ use world::{FaultKind, Faults};
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"outages!");
 
-/// The id of a case's first such fault. Those of its other faults are lower.
+/// The id of a case's first service fault. Generic faults have lower ids.
 pub(crate) const FIRST_ID: u32 = 50_000;
 /// The time in which a machine is assumed to start if the first run has not waited for it.
 const SHORT_START: Duration = Duration::from_millis(20);
 /// Small buffers hide no other bug, so one in this many cases has them beside its other faults.
 const SMALL_BUFFERS_ONE_IN: u64 = 4;
-/// The percentage of cases with a replacement. A Rust test runs far more cases than a system.
+/// The percentage of a system's cases that replace a cluster member.
 const SYSTEM_REPLACEMENTS: u64 = 60;
+/// The percentage of a Rust test's cases that replace a member. It is lower, because a Rust test
+/// runs far more cases.
 const RUST_REPLACEMENTS: u64 = 30;
 
 const fn ms(count: u64) -> Duration {
@@ -45,7 +47,7 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
     }
 
     let mut kinds = ServiceKind::ALL.to_vec();
-    // `draw` adds these two beside any others.
+    // `draw` adds these two kinds independently of the others.
     kinds.retain(|kind| !matches!(kind, ServiceKind::SmallBuffers | ServiceKind::Replace));
     kinds.retain(|kind| !victims(case, service, *kind).is_empty());
     let has_others = !service.faults.without(Faults::SERVICE).is_empty();
@@ -78,7 +80,7 @@ fn victims(case: &ServiceCase, service: &Service, kind: ServiceKind) -> Vec<usiz
 /// Adds faults of these kinds to a case whose calls and times have been chosen.
 pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], service: &Service) {
     let mut drawer = Drawer { rng: Rng::new(mix(case.seed.0, !KEY)), case, service, id: FIRST_ID };
-    // These two move the case's times, so they come first.
+    // These two kinds shift the case's times, so they are placed first.
     let (first, rest): (Vec<_>, Vec<_>) = kinds
         .iter()
         .partition(|kind| matches!(kind, ServiceKind::EarlyCrash | ServiceKind::Upgrade));
@@ -203,7 +205,7 @@ impl Drawer<'_> {
         let call = pick(rng, &calls);
         let delay = moment(rng, reach.min(case.heal_at - call.at));
         match service.options.client_kind {
-            // Only the first call of each such client is seen.
+            // Without a history, only the start of a client's first call is observable.
             ClientKind::Programs { has_history: false, .. } => When::absolute(call.at + delay),
             _ => When { since_call: Some(call.id), at: delay },
         }
@@ -320,8 +322,8 @@ impl Drawer<'_> {
         };
         timing::stretch(self.case, self.service, step * (1 + steps.len() as u32));
 
-        // A step waits for the previous machine to be ready, so steps with one time follow each
-        // other without a pause. Half of the rollouts are like that.
+        // A step waits for the previous machine to be ready, so steps with the same time run back
+        // to back. Half of the rollouts do that.
         let mut times: Vec<When> = steps.iter().map(|_| self.draw_time(ms(10))).collect();
         let start = |id| self.case.calls.iter().find(|call| call.id == id).map(|call| call.at);
         times.sort_by_key(|when| when.since_call.and_then(start).unwrap_or_default() + when.at);

@@ -22,10 +22,10 @@ pub const OUTLASTING_REPEATS: u8 = 12;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ServiceFault {
-    /// Its number in the trace. Simultaneous faults are injected in this order.
+    /// The fault's id in the trace. Simultaneous faults are injected in the order of their ids.
     pub(crate) id: u32,
-    /// The call from whose start `at` counts. Without one, it counts from the start of the run, or
-    /// for an early crash from that of the machine.
+    /// The call from whose start `at` is measured. With `None`, it is measured from the start of
+    /// the run, or for an early crash from the start of the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) since_call: Option<u32>,
     #[serde(with = "humantime_serde")]
@@ -50,8 +50,8 @@ pub(crate) enum Effect {
         #[serde(with = "humantime_serde")]
         down: Duration,
     },
-    /// Restarts the machine unless it has been ready. Unless `change` is 0, this happens after that
-    /// many changes to its disk, and not at a time.
+    /// Restarts the machine during its first start, unless it has already been ready. This happens
+    /// after `change` changes to its disk or, if `change` is 0, at the fault's time.
     EarlyCrash { change: u32, loses_power: bool },
     /// Restarts the machine with its new or its old version, once the previous machine to do so is
     /// ready.
@@ -63,7 +63,8 @@ pub(crate) enum Effect {
         #[serde(with = "humantime_serde")]
         lasts: Duration,
     },
-    /// Restarts the machine with its initial disk. One that is down keeps its planned start.
+    /// Restarts the machine with its initial disk. A machine that is already down starts at its
+    /// planned time.
     Wipe,
     /// Gives the machine's later connections small buffers.
     SmallBuffers,
@@ -91,7 +92,7 @@ impl Effect {
         }
     }
 
-    /// Describes it, on the machine with this name.
+    /// Describes the fault, for the machine with this name.
     pub(crate) fn describe(self, name: &str) -> String {
         match self {
             Self::Break { breakage: Breakage::Answer { status, .. }, .. } => {
@@ -155,7 +156,7 @@ impl Effect {
 }
 
 impl ServiceFault {
-    /// Returns how often it repeats, if it is an error reply.
+    /// Returns the fault's number of repeats, if it is an error reply.
     pub(crate) fn repeats(&mut self) -> Option<&mut u8> {
         match &mut self.effect {
             Effect::Break { breakage: Breakage::Answer { repeats, .. }, .. } => Some(repeats),
@@ -208,7 +209,8 @@ pub(super) fn has_early_crash(nodes: &[Config]) -> bool {
     all(nodes).iter().any(|(_, fault)| fault.effect.kind() == ServiceKind::EarlyCrash)
 }
 
-/// Returns whether these are a case's only faults. Small buffers go with any others.
+/// Returns whether a case has service faults and no generic ones. Small buffers do not count,
+/// because they are added beside any other faults.
 pub(crate) fn are_alone(case: &ServiceCase) -> bool {
     let is_event = |(_, fault): &(_, ServiceFault)| fault.effect != Effect::SmallBuffers;
     case.faults.is_empty() && all(&case.nodes).iter().any(is_event)

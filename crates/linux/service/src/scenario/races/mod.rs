@@ -23,44 +23,48 @@ use world::parts::{Stepping, Stops};
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"stepping");
 
-/// The most hits of a machine in a case, which take up to 0.1 s.
+/// The maximum number of hits on one machine in a case. That many take up to 0.1 s.
 pub(crate) const HITS: u32 = 3000;
-/// The most single steps of a case, which take about 0.2 s.
+/// The maximum number of single steps in a case. That many take about 0.2 s.
 const STEPS: u32 = 24_000;
 
 /// A stop of this length outlasts the other preemptions of a test without `pause`.
 const USUAL_DELAY_US: u32 = 1000;
 /// A stop of this length also makes another thread of Python ask for the interpreter's lock.
 const LONG_DELAY_US: u32 = 8000;
-/// In this time, a request that was sent together with another arrives too.
+/// A stop of this length gives a second request, sent at the same time, the chance to arrive.
 const REQUEST_DELAY_US: u32 = 20_000;
 /// The mean gap between long stops, in instructions. An interpreter needs hundreds for one line.
 const SPARSE: u32 = 4000;
 
-/// The depths of PCT, by their odds. Most published races need two or three orderings.
+/// The depths of PCT to pick from, with equal odds. Most published races need two or three
+/// orderings.
 const DEPTHS: [u32; 4] = [2, 2, 3, 3];
-/// Guesses at the number of hits, within which PCT places its points. One that is up to three times
-/// too large costs at most that factor for each point.
+/// Estimates of a run's number of hits, within which PCT places its priority change points. An
+/// estimate that is three times too large makes each point at most three times less likely to land.
 const HIT_COUNTS: [u32; 6] = [10, 30, 30, 100, 300, HITS];
-/// The odds of a hold at a path. A handler has about ten, and one hold among them is ideal.
+/// The odds of a hold at a path, as one in N. A handler has about ten paths, and one hold among
+/// them is ideal.
 const HOLDS_ONE_IN: [u32; 3] = [3, 6, 10];
 
-/// How many of a test's random cases search for such races, as one in so many.
+/// The odds that a random case uses each search method. A value of N means one case in N.
 struct Odds {
+    /// The odds of breakpoints.
     breakpoints: u64,
-    /// Of the other cases. Stepping is slow, and only a race on plain memory needs it.
+    /// The odds of single-stepping, among the cases without breakpoints. Stepping is slow, and only
+    /// a race on plain memory needs it.
     stepping: u64,
 }
 
 impl Odds {
     fn of(case: &ServiceCase, service: &Service) -> Self {
-        // A solo test's cases differ in little else. Those of closures are cheap, and their tests
-        // have many, so a smaller share is enough.
+        // A solo test's cases differ in little but their schedules. Cases of in-process nodes are
+        // cheap and numerous, so a smaller share of them is enough.
         match (service.runs_programs, service.is_solo) {
             (true, true) => Self { breakpoints: 4, stepping: 6 },
             (true, false) => Self { breakpoints: 3, stepping: 12 },
             (false, true) => Self { breakpoints: 4, stepping: 16 },
-            // A runtime's workers are nearly always rivals, so stepping uses its whole budget.
+            // A runtime's workers nearly always compete, so stepping uses its whole budget.
             (false, false) if Settings::of(&case.nodes).multi_thread => {
                 Self { breakpoints: 3, stepping: 120 }
             }
@@ -69,8 +73,8 @@ impl Odds {
     }
 }
 
-/// Lets some cases preempt threads between system calls. A solo test always has some, and any other
-/// has them under `pause`.
+/// Lets some cases preempt threads between system calls. This applies to every solo test, and
+/// otherwise to the machines that allow the fault `pause`.
 pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let may_pause = |node: &usize| service.can_hit(&case.nodes[*node].name, FaultKind::Pause);
@@ -82,7 +86,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
 
     let odds = Odds::of(case, service);
     let is_scheduled = explorer::is_scheduled(case.seed) && !service.is_solo;
-    // A program's few scheduled cases are needed for their faults.
+    // A test with programs has few scheduled cases, so those are reserved for their faults.
     if !(is_scheduled && service.runs_programs) && rng.below(odds.breakpoints) == 0 {
         let first_of_burst = bring_calls_together(case, rng);
         // The scheduler may replace the calls by its own, so its breakpoints wait for none.
@@ -95,7 +99,8 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     }
 }
 
-/// Makes calls start and arrive together, and returns the first of one such group.
+/// Makes calls start and arrive together in *bursts*. Returns the id of the first call of a random
+/// burst, or `None` if no call precedes the heal.
 fn bring_calls_together(case: &mut ServiceCase, rng: &mut Rng) -> Option<u32> {
     // A runtime often notices no further request while one of its workers is held.
     case.network.slowest = case.network.fastest;
@@ -122,7 +127,7 @@ fn add_breakpoints(
     rng: &mut Rng,
 ) {
     let seed = rng.below(1 << 16) as u32;
-    // PCT never lets time pass, so a server's other request would seldom be there.
+    // PCT never lets time pass, so a server's second request would seldom arrive in time.
     let pct_in_six = if service.is_solo { 4 } else { 1 };
 
     let picker = if rng.below(6) < pct_in_six {
@@ -140,7 +145,8 @@ fn add_breakpoints(
         Some(Breakpoints { since_call, picker: Some(picker), ..listed_breakpoints(service) });
 }
 
-/// Draws one of a few settings. Most look at the first stretches, where a test's race is.
+/// Enables single-stepping with random settings. Most settings step through the first stretches of
+/// code, where a test's race usually is.
 fn add_stepping(choices: &mut Choices, service: &Service, rng: &mut Rng) {
     let only_workers = rng.below(3) > 0;
     let (gap, stretch_one_in) = match only_workers {

@@ -1,4 +1,4 @@
-//! Other schedules for a saved case that has preemptions, and that passes after an edit.
+//! Generates other schedules for a saved case that has preemptions and passes after an edit.
 //!
 //! The edit may only have moved the race. So the preemptions first move a little, and are then
 //! replaced by those of the test's plan and of random rules.
@@ -17,7 +17,7 @@ type Neighbor = (String, ServiceCase);
 
 /// The numbers of events by which the preemptions move, the likeliest first.
 const MOVES: [i32; 6] = [1, -1, 2, -2, 3, -3];
-/// The rates of preemptions at system calls, as one in so many.
+/// The odds of a preemption at a system call, as one in N.
 const RATES: [u32; 3] = [2, 4, 8];
 
 fn is_preempted(Config { choices, .. }: &Config) -> bool {
@@ -71,7 +71,7 @@ fn moved(case: &ServiceCase, count: i32) -> Neighbor {
         let number = match (atomic, instruction) {
             (Some(place), _) => &mut place.nth,
             (_, Some(stop)) => stop.atomic.as_mut().unwrap_or(&mut stop.steps),
-            // A thread's start is still there.
+            // Call 0 is the thread's start, which no edit moves.
             _ if *call == 0 => continue,
             _ => call,
         };
@@ -108,7 +108,8 @@ fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
         }
     }
 
-    // Preemptions at calls are drawn from the seed. In a solo test, that has no operations to keep.
+    // Preemptions at system calls are drawn from the case's seed. A solo test has no operations
+    // that depend on the seed, so it can change.
     if is_at_calls && service.is_solo {
         case.seed = Seed(rng.bits());
     }

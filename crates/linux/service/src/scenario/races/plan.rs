@@ -1,10 +1,10 @@
 //! Tries the schedules of a short test in the order of their number of preemptions.
 //!
-//! Most races need very few (Musuvathi and Qadeer, "Iterative Context Bounding", PLDI 2007). The
-//! schedules form a tree. Its root is the run without any, and each child has one more, at a place
-//! where its parent's threads [meet](kernel::Meeting). A preempted thread waits until the others
-//! have run as far as they can, so no other choice is left (Emmi, Qadeer and Rakamarić,
-//! "Delay-Bounded Scheduling", POPL 2011).
+//! Most races need very few preemptions (Musuvathi and Qadeer, "Iterative Context Bounding", PLDI
+//! 2007). The schedules form a tree. Its root is the run without preemptions, and each child adds
+//! one, at a place where its parent's threads [meet](kernel::Meeting). A preempted thread waits
+//! until the others have run as far as they can, so no other choice is left (Emmi, Qadeer and
+//! Rakamarić, "Delay-Bounded Scheduling", POPL 2011).
 //!
 //! The tree grows only as far as a campaign gets. It depends only on the code, so all shards and
 //! `--seed` find the same case at each position.
@@ -21,14 +21,14 @@ use world::Seed;
 const FIRST_SEED: u64 = 0xc4e5 << 48;
 const MAX_CASES: usize = 1 << 20;
 
-/// The most preemptions of a schedule.
+/// The maximum number of preemptions in a schedule.
 const MAX_DEPTH: usize = 3;
-/// A test is not short if its first run has more meetings, or uses up its hits. Its plan would
-/// never get past its start.
+/// A test gets no plan if its run without preemptions has more meetings than this, or uses up its
+/// breakpoint hits. The plan would never get past the test's start.
 const MAX_MEETINGS: usize = 200;
-/// While the plan lasts, all cases but the first of so many are from it.
+/// While the plan lasts, the first of every `PERIOD` cases is random, and the others are planned.
 const PERIOD: u64 = 3;
-/// The cost of a system call. The other threads have room for hundreds within one preemption.
+/// The virtual cost of a system call. Other threads can make hundreds within one preemption.
 const CALL_TIME_NS: u32 = 2000;
 
 /// What a run's breakpoints have seen.
@@ -36,7 +36,7 @@ const CALL_TIME_NS: u32 = 2000;
 pub(crate) struct Survey {
     /// The preemptions that could follow the run's own, and would change its order.
     pub(crate) meetings: Vec<Preemption>,
-    /// Whether it has more, in later rounds of loops.
+    /// Whether further meetings, in later iterations of loops, were left out.
     pub(crate) skips_rounds: bool,
     /// Whether the budget of hits has run out.
     pub(crate) is_cut_short: bool,
@@ -45,13 +45,17 @@ pub(crate) struct Survey {
 /// How far a campaign has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Coverage {
-    /// The meetings of the run without preemptions.
+    /// The number of meetings in the run without preemptions.
     pub(crate) places: usize,
-    /// Every schedule with at most this many preemptions has run, and these are so many.
+    /// Every schedule with at most this many preemptions has run.
     pub(crate) depth: usize,
+    /// The number of schedules with at most `depth` preemptions.
     pub(crate) schedules: usize,
-    /// The schedules with one more that have run, unless the plan has no further case.
+    /// How many schedules with `depth + 1` preemptions have run, or `None` if the plan has no
+    /// further case.
     pub(crate) deeper: Option<usize>,
+    /// Whether a survey has skipped iterations of loops or used up its hits, so that some schedules
+    /// are missing.
     pub(crate) is_partial: bool,
 }
 
@@ -67,7 +71,7 @@ pub(crate) struct Plan {
 /// The schedules so far, in the order of their depths.
 #[derive(Default)]
 struct Tree {
-    /// There are none if the root has no children, or too many.
+    /// Empty if the root has no children or too many.
     schedules: Vec<Vec<Preemption>>,
     /// The number of schedules whose children are known.
     surveyed: usize,
@@ -168,8 +172,8 @@ fn position(Seed(seed): Seed) -> Option<usize> {
     position.map(|position| position as usize)
 }
 
-/// Returns the seed with which a case runs, if it is from a plan. All of those have the same,
-/// because other random numbers could lead to other places.
+/// Returns the seed with which a case runs, if it is from a plan. All planned cases run with the
+/// same seed, because other random numbers could lead to other meetings.
 pub(crate) fn run_seed(seed: Seed) -> Option<Seed> {
     position(seed).map(|_| Seed(FIRST_SEED))
 }
@@ -200,7 +204,8 @@ fn case_with(service: &Service, position: usize, schedule: &[Preemption]) -> Ser
 mod tests {
     use super::*;
 
-    /// Returns the tree of a test in which any later one of so many places can follow a preemption.
+    /// Returns the tree of a test with `places` meetings, in which any later meeting can follow a
+    /// preemption.
     fn tree(places: u32, position: usize) -> Tree {
         let mut tree = Tree::default();
         tree.grow(position, |schedule| {

@@ -165,7 +165,7 @@ impl Shrinker<'_> {
     pub(super) fn minimize_repeats(&mut self) {
         for node in 0..self.best.nodes.len() {
             for index in 0..self.best.nodes[node].faults.len() {
-                // Most bugs need none, so the bisection begins there.
+                // Most bugs need no repeats, so the bisection tries 0 first.
                 let mut fewest_possible = 0;
                 loop {
                     let mut nodes = self.best.nodes.clone();

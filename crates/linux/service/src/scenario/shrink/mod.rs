@@ -152,7 +152,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Moves each delayed fault away from the edge of the time in which it causes the failure.
+    /// Moves each delayed fault toward the middle of the range of delays that cause the failure.
     fn center_delays(&mut self) {
         let is_delayed = |anchor: &&Anchor| anchor.is_for_fault() && !anchor.delay.is_zero();
         let delayed: Vec<Anchor> = anchors::of(&self.best).filter(is_delayed).cloned().collect();
@@ -162,8 +162,8 @@ impl Shrinker<'_> {
                 let delay = anchor.delay.saturating_mul(quarters) / 4;
                 self.offer(anchors::replacing(&case, &anchor, Anchor { delay, ..anchor.clone() }))
             };
-            // If twice or half the delay fails too, the delay midway between that and the old one
-            // probably has room on both sides.
+            // If twice or half the delay also fails, the delay midway between that and the original
+            // probably has a margin on both sides.
             if fails_at_quarters(8) {
                 fails_at_quarters(6);
             } else if fails_at_quarters(2) {

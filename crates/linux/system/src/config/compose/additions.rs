@@ -1,4 +1,4 @@
-//! What a Compose file says that a `tribunal.toml` has no key for.
+//! The settings from a Compose file for which a `tribunal.toml` has no key.
 
 use super::build;
 use service::lifecycle::Rules;
@@ -13,8 +13,8 @@ pub(crate) enum Condition {
     Completed,
 }
 
-/// The settings of a service for which a machine's table has no key. A group that is no service has
-/// the defaults.
+/// The settings of a service for which a machine's table has no key. A group that does not come
+/// from a Compose service has the defaults.
 #[derive(Default, Debug)]
 pub(crate) struct Managed {
     /// Whether the group is a service of the Compose file.
@@ -24,7 +24,7 @@ pub(crate) struct Managed {
     pub(crate) rules: Rules,
     /// The entries of `after` that stem from `depends_on`.
     pub(crate) conditions: BTreeMap<String, Condition>,
-    /// The name of its machines, if that is not the service's.
+    /// The name of the service's machines, if it differs from the service's own.
     pub(crate) renamed: Option<String>,
     /// The further names of each replica.
     pub(crate) names: Vec<Vec<String>>,

@@ -113,7 +113,7 @@ fn needs_other_name(table: &GroupTable, name: &str, all: &Services) -> bool {
         let Some((stem, number)) = other.rsplit_once('-') else { return false };
         is_numbered && stem == name && number.parse().is_ok_and(|n: u16| n <= table.count())
     };
-    // Of two names that differ only in case, the first in byte order stays.
+    // Of two names that differ only in case, the first in byte order keeps its name.
     let is_same_host = |other: &str| other < name && other.eq_ignore_ascii_case(name);
 
     is_reserved(name, is_numbered)
@@ -122,13 +122,13 @@ fn needs_other_name(table: &GroupTable, name: &str, all: &Services) -> bool {
         || all.keys().any(|other| names_replica(other) || is_same_host(other))
 }
 
-/// Returns the name for the machines of such a service. Saved cases have it.
+/// Returns the machine name for a service whose own name cannot be used. Saved cases store it.
 fn other_name(name: &str) -> String {
     if name.len() <= MAX_STEM {
         return format!("{name}_service");
     }
 
-    // Four hex digits keep long names apart that start alike.
+    // A 16-bit hash distinguishes long names with the same prefix.
     let hash = name.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;
     format!("{name:.MAX_STEM$}_{hash:x}")
 }

@@ -50,7 +50,7 @@ pub(super) fn apply(system: &mut System) -> Result<(), Mistake> {
     };
     let mut config = read(&[])?;
     let active = service_names(&config);
-    // A profile keeps `docker compose up` from starting the client.
+    // A client in a profile is not active, so it appears only if all profiles are enabled.
     if client_name.iter().any(|name| !active.contains(name.get_ref())) {
         config = read(&["--profile", "*"])?;
     }

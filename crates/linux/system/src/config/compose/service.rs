@@ -55,7 +55,7 @@ pub(crate) struct Service {
 }
 
 impl Service {
-    /// Iterates over the sources of its mounts, as far as they have one.
+    /// Iterates over the sources of the service's mounts, skipping mounts without one.
     pub(super) fn volume_sources(&self) -> impl Iterator<Item = &str> {
         self.volumes.iter().map(|volume| volume.source.as_str()).filter(|source| !source.is_empty())
     }
@@ -134,7 +134,8 @@ fn duration(value: &Value) -> Result<Duration, String> {
         .map_err(|error| error.to_string())
 }
 
-/// Parses a restart policy such as `on-failure:3`.
+/// Parses a restart policy such as `on-failure:3`. A missing or invalid limit becomes 0, which
+/// means no limit.
 fn policy(text: &str) -> Policy {
     match text.split_once(':').unwrap_or((text, "")) {
         ("" | "no" | "none", _) => Policy::Never,

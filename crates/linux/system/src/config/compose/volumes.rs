@@ -6,8 +6,8 @@
 //! | several | one server | on that server's disk, which *publishes* it to the others |
 //! | several | no server, or several | on no disk, so no disk fault hits it |
 //!
-//! A *server* is a machine that is no job. A volume is identified by its *source*: its name, or its
-//! path on the host.
+//! A *server* is a machine that does not run a one-off job. A volume is identified by its *source*:
+//! its name, or its path on the host.
 
 use super::Services;
 use super::service::Service;
@@ -21,7 +21,7 @@ use std::path::Path;
 pub(super) struct Volumes<'a> {
     /// The sources that have several mounts.
     shared: BTreeSet<&'a str>,
-    /// The names of the servers that may write it, once for each replica.
+    /// For each source, the names of the servers that may write it, once for each replica.
     writers: BTreeMap<&'a str, Vec<&'a str>>,
 }
 
@@ -47,7 +47,7 @@ impl<'a> Volumes<'a> {
             }
         }
 
-        // The workload's container is no machine, so it has no disk for its volumes.
+        // The workload's container is not a machine, so it has no disk for its volumes.
         shared.extend(client.into_iter().flat_map(Service::volume_sources));
         Self { shared, writers }
     }
