@@ -41,7 +41,8 @@ impl Kernel {
     fn describe_send(&self, start: &[u8], to: Destination) -> String {
         let rules = if self.config.is_old_case { Rules::Older } else { Rules::Current };
         let words = leading_words(&self.masked(preview::message_by(rules, start)));
-        // A word by itself is masked even if it is only a short piece of a secret.
+        // Mask each word again, because a lone word is masked even if it is only a short piece of a
+        // secret.
         let words: Vec<_> = words.split(' ').map(|word| self.masked(word.to_owned())).collect();
         let words = words.join(" ");
 

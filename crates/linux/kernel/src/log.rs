@@ -5,7 +5,7 @@ use crate::id::Id;
 use node::mix;
 use std::ops::Range;
 
-/// Something that a process has done.
+/// One entry of the log, such as a write or a send by a process.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
     /// Nanoseconds since the simulation started.
@@ -18,7 +18,8 @@ pub struct Record {
     pub peer: Option<Id>,
     /// A description, such as `9 bytes to log`.
     pub text: String,
-    /// For a send or a receive: the bytes that it has in place of a description.
+    /// The saved bytes of a send or a receive, from which it can be described later. If this is
+    /// set, `text` is empty.
     pub excerpt: Option<Excerpt>,
     /// The file's name, for a write or a successful sync.
     pub file: Option<String>,
@@ -52,16 +53,16 @@ pub struct Message {
     pub stream: u64,
     /// The bytes' positions in the stream.
     pub bytes: Range<u64>,
-    /// Whether it is a read from a TCP stream that has left nothing in the socket's buffer.
+    /// Whether this is a TCP read that emptied the socket's receive buffer.
     pub is_all_that_arrived: bool,
 }
 
 /// A fault on one packet.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PacketFault {
-    /// It arrives later by this many nanoseconds.
+    /// The packet arrives later by this many nanoseconds.
     Delay(u64),
-    /// It is lost. TCP sends it again after a timeout.
+    /// The packet is lost. TCP retransmits it after a timeout.
     Loss,
 }
 
@@ -99,7 +100,8 @@ pub enum Activity {
     Hold,
     /// A message begins to [stall](crate::Response::Stall).
     Stall,
-    /// A buffer is full that the fault with this id has [shrunk](crate::control::shrink_buffers).
+    /// A buffer has filled up after the fault with this id [shrank](crate::control::shrink_buffers)
+    /// it.
     FullBuffer(u32),
     /// The [`ConnectionFault`](crate::ConnectionFault) with this id answers an HTTP request.
     Answer(u32),
@@ -111,7 +113,8 @@ pub(crate) fn hash(bytes: &[u8]) -> u64 {
     rest.iter().fold(hash, |hash, byte| mix(hash, u64::from(*byte)))
 }
 
-/// Returns the first two words of a message's description, up to the first one with a digit.
+/// Returns the first two words of a message's description, stopping before any word with a digit.
+/// For example, `POST /orders/17` gives `POST orders`.
 pub(crate) fn leading_words(description: &str) -> String {
     let text = description.split('\\').next().unwrap_or_default();
     let words = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());

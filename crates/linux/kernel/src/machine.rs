@@ -1,6 +1,6 @@
 //! Simulated machines: their addresses, clocks, schedules and incarnations.
 //!
-//! An *incarnation* is one life of a machine's process, from its start to its crash or exit. A
+//! An *incarnation* is one execution of a machine's process, from its start to its crash or exit. A
 //! *schedule* says where the machine's threads are preempted.
 
 use crate::breakpoints::{Breakpoints, Place, Watched};
@@ -23,7 +23,7 @@ pub(crate) struct Machine {
     id: Id,
     pub(crate) ip: Ipv4Addr,
     pub(crate) name: String,
-    /// The name that it knows itself by.
+    /// The host name that the machine's own processes see.
     pub(crate) hostname: String,
     /// Its other host names.
     pub(crate) aliases: Vec<String>,
@@ -43,7 +43,7 @@ pub(crate) struct Machine {
     /// Whether it has sent a packet since the harness last asked.
     pub(crate) has_sent: bool,
     pub(crate) traffic: Traffic,
-    /// The fault that gives its new connections small buffers.
+    /// The id of the fault that gives its new connections small buffers.
     pub(crate) small_buffers: Option<u32>,
     pub(crate) pids: PidNamespace,
     pub(crate) clock: Clock,
@@ -56,7 +56,7 @@ pub(crate) struct Machine {
     draws: BTreeMap<u64, u64>,
 }
 
-/// When a machine has last exchanged data with another, in nanoseconds since the start.
+/// The times at which a machine last exchanged data with another, in nanoseconds since the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Traffic {
     /// Its last send.
@@ -74,8 +74,8 @@ pub struct Schedule {
     /// Whether the machine is slow: its random preemptions outlast round trips, and also hit a lone
     /// thread.
     pub is_slow: bool,
-    /// Whether its closure is busy: it is late to see events, so that several come together, and
-    /// [`on_busy_read`](crate::on_busy_read) applies to it.
+    /// Whether the machine's in-process code is busy: it sees events late, so that several arrive
+    /// together, and it runs the hook of [`on_busy_read`](crate::on_busy_read).
     pub is_busy: bool,
     /// The load on its host, which causes long preemptions.
     pub load: Option<Load>,
@@ -94,9 +94,9 @@ pub struct Preemption {
     pub incarnation: u32,
     /// The thread, counted from 0 in the order in which the incarnation started them.
     pub thread: u32,
-    /// Where it is preempted.
+    /// The point at which the thread is preempted.
     pub point: Point,
-    /// Whether that is after the call or the site, rather than before it.
+    /// Whether the preemption comes after the call or the site, rather than before it.
     pub after: bool,
     /// How long the thread is suspended. With zero, it only yields to the ready threads.
     pub delay: Duration,
@@ -117,13 +117,15 @@ pub enum Point {
 
 /// One of a thread's system calls.
 ///
-/// It counts from the last child that the thread has started. So a longer start of its program, as
-/// after another `import`, does not move it.
+/// Calls are counted from the last thread or process that the thread has started. So extra calls
+/// during a program's startup, such as those of another `import`, do not shift the numbers of the
+/// calls that follow its first child.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CallNumber {
-    /// The number of threads and processes that it has started. With 0, calls count from its start.
+    /// The number of threads and processes that the thread has started. With 0, `calls` counts from
+    /// the thread's own start.
     pub children: u32,
-    /// The number of its calls since then.
+    /// The number of the thread's calls since it started its last child.
     pub calls: u32,
 }
 

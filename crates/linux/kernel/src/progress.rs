@@ -5,7 +5,8 @@ use crate::disk::Mark;
 use crate::trigger::Faulting;
 use std::ops::Range;
 
-/// What a call remembers between its attempts.
+/// The state of a system call between attempts. A blocked call's handler runs again from the start
+/// each time its thread wakes.
 #[derive(Default)]
 pub(crate) struct Progress {
     /// Whether the call has blocked before.
@@ -19,7 +20,8 @@ pub(crate) struct Progress {
     pub(crate) sync: Option<Mark>,
     /// Whether the call has already changed its file, so that only the sync remains.
     pub(crate) has_written: bool,
-    /// Whether a busy machine has already put off the end of this wait.
+    /// Whether this poll has already been delayed because its machine is busy. That happens at most
+    /// once per call.
     pub(crate) was_put_off: bool,
     /// The TCP socket that `close` waits for, under `SO_LINGER`.
     pub(crate) lingering: Option<usize>,

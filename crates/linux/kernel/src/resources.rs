@@ -32,7 +32,7 @@ pub(crate) struct Resources {
     pub(crate) no_new_privileges: bool,
     pub(crate) seccomp_mode: u8,
     pub(crate) keeps_capabilities: bool,
-    /// Whether it is a subreaper: the parent of its descendants once theirs has ended.
+    /// Whether it is a subreaper: it adopts any descendant whose parent has ended.
     pub(crate) adopts_orphans: bool,
     pub(crate) personality: i32,
     /// The `membarrier` registration commands that it has issued, as bits.
@@ -69,7 +69,7 @@ impl Resources {
         self.limits[resource as usize].soft
     }
 
-    /// Returns what a forked child starts with.
+    /// Returns the resources that a forked child inherits.
     pub(crate) fn inherited(self) -> Self {
         Self { cpu: 0, children_cpu: 0, death_signal: 0, adopts_orphans: false, ..self }
     }
@@ -120,7 +120,8 @@ impl Attributes {
         self.affinity.trailing_zeros()
     }
 
-    /// Returns what a new thread starts with. `SCHED_RESET_ON_FORK` drops any raised priority.
+    /// Returns the attributes that a new thread inherits. `SCHED_RESET_ON_FORK` drops any raised
+    /// priority.
     pub(crate) fn inherited(mut self) -> Self {
         self.inherited_slack = self.timer_slack;
         if self.policy & libc::SCHED_RESET_ON_FORK == 0 {

@@ -15,9 +15,9 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Mutex;
 
-/// How many stacks a run keeps of log records, and as many of disk changes.
+/// The maximum number of stacks that a run keeps in each of `LOGGED` and `CHANGED`.
 const MAX_CALL_STACKS: usize = 50_000;
-/// How many stacks a run keeps of preemptions.
+/// The maximum number of stacks that a run keeps in `STOPS`.
 const MAX_STOP_STACKS: usize = 1000;
 
 /// A stack, and the event at which it was captured.
@@ -80,7 +80,8 @@ pub(super) fn remember_stop(kernel: &Kernel) {
     }
 }
 
-/// Names the code at the last `count` preemptions between two instructions, by their indices.
+/// Returns the source location of each of the last `count` preemptions between two instructions,
+/// keyed by the preemption's index.
 pub(crate) fn stop_places(project: &Path, count: usize) -> BTreeMap<usize, String> {
     let place = |Frame { function, source }| match source {
         Some(Source { file, line }) => {
@@ -148,7 +149,7 @@ struct ShownFrame {
     is_own: bool,
 }
 
-/// Formats a frame, unless it only passes the call on.
+/// Formats a frame. Returns `None` for a wrapper that only forwards the call, such as one in std.
 fn show_frame(frame: Frame, package: &Path) -> Option<ShownFrame> {
     const WRAPPERS: [&str; 5] =
         ["std::", "rustix::", "store::run::", "store::adapter::", "store::options::"];

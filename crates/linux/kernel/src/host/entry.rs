@@ -19,8 +19,9 @@ use std::sync::OnceLock;
 
 static BUSY_READ_HOOK: OnceLock<fn(u64)> = OnceLock::new();
 
-/// Sets a function that a [busy](crate::Schedule::is_busy) closure's thread calls after each read
-/// that has returned data. It gets a random number. Only the first call has an effect.
+/// Sets a hook that runs after each read that returns data, on the threads of a closure whose
+/// machine is [busy](crate::Schedule::is_busy). The hook gets a random number. Only the first hook
+/// that is set is kept.
 pub fn on_busy_read(hook: fn(u64)) {
     BUSY_READ_HOOK.get_or_init(|| hook);
 }
@@ -105,12 +106,13 @@ fn handle_signals() {
 /// # Safety
 /// As for [`system_call`].
 unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) -> (Locked, isize) {
-    // SAFETY: it is used for this call only, for whose addresses the caller vouches.
+    // SAFETY: `memory` is used for this call only, and the caller vouches for the call's addresses.
     let memory = &unsafe { LocalMemory::new() };
     let thread = current();
     let here = simulation.machine();
 
-    // Half of an async runtime's calls are this one, which neither blocks nor has faults.
+    // A fast path: half of an async runtime's calls read the monotonic clock, which never blocks
+    // and has no injected faults.
     if number == libc::SYS_clock_gettime && registers[0] as i32 == libc::CLOCK_MONOTONIC {
         let time = Timespec::from_nanos(simulation.kernel.use_clock(here, Clock::Monotonic));
         let stored = (memory as &dyn Memory).put(Addr(registers[1]), &time);

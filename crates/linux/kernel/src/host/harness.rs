@@ -73,7 +73,8 @@ pub fn sleep_until(time: u64) {
 }
 
 /// Passes the simulation to the handler of
-/// [`simulate_with_snapshots`](crate::simulate_with_snapshots), without changing its course.
+/// [`simulate_with_snapshots`](crate::simulate_with_snapshots), if snapshots are enabled. This does
+/// not change the run.
 pub fn offer_snapshot() {
     let Some(inside) = InKernel::enter() else { return };
     let simulation = inside.lock();
@@ -90,10 +91,10 @@ pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
     start_with(machine, std::thread::Builder::new(), main);
 }
 
-/// Like [`start`], for a thread with settings such as a name.
+/// Starts a thread as [`start`] does, with the settings of `thread`, such as a name.
 ///
 /// # Panics
-/// As [`start`] does.
+/// If the calling thread is not part of a simulation.
 pub fn start_with(machine: Id, thread: std::thread::Builder, main: impl FnOnce() + Send + 'static) {
     with_kernel(|kernel| kernel.boot(machine));
     SPAWN_ON.set(Some(machine));

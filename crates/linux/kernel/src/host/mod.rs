@@ -1,7 +1,8 @@
 //! Runs a simulation on this process's threads, and intercepts their system calls.
 //!
 //! One simulated thread runs at a time (`threads`). They take turns on one real thread (`fibers`),
-//! or else each has its own. Their system calls reach the table (`entry`) in two ways:
+//! or else each has its own. Their system calls reach the table of handlers, through `entry`, in
+//! two ways:
 //!
 //! - `interpose` redefines the C library's functions, and the linker prefers these definitions.
 //!   This is fast, and works everywhere.

@@ -11,7 +11,7 @@ use std::ptr::null_mut;
 use std::sync::atomic::AtomicPtr;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// What a thread leaves in `STOPPED` when it stops, before it opens `HAS_STOPPED`.
+/// The state that a stopping thread stores in `STOPPED`, before it signals `HAS_STOPPED`.
 struct Stopped {
     frame: AtomicPtr<c_void>,
     thread_pointer: AtomicPtr<c_void>,
@@ -104,7 +104,8 @@ impl Parked {
             | CLONE_CHILD_CLEARTID;
 
         extern "C" fn start(frame: *mut c_void) -> c_int {
-            // Its creator has no traps to inherit. Enabling them has worked in the original.
+            // The creating thread has no traps that this one could inherit. An error is ignored,
+            // because the same call succeeded in the original thread.
             let is_first = true;
             let _ = traps::enable_on_this_thread(is_first);
             // SAFETY: `frame` is an intact signal frame of the thread whose stack and thread-local
@@ -112,8 +113,8 @@ impl Parked {
             unsafe { traps::return_to(frame) }
         }
 
-        // The new stack must begin below the whole signal frame. Below `frame`, that still has a
-        // return address on x86-64, and a `siginfo_t` on arm64.
+        // The new stack must begin below the whole signal frame. The signal frame extends below
+        // `frame`, by a return address on x86-64, and a `siginfo_t` on arm64.
         let stack = self.frame.wrapping_byte_sub(2 * size_of::<siginfo_t>());
         // SAFETY: only the handler has used the stack below the frame, and the caller vouches that
         // no thread here uses this stack or this thread-local storage.

@@ -23,7 +23,8 @@ const INTERNAL_ERROR: i32 = 70;
 /// The argument with which `personality` only returns the current value.
 const QUERY: libc::c_ulong = 0xffff_ffff;
 
-/// Turns address randomization off for this thread's next `exec`. Returns the previous setting.
+/// Turns address randomization off for this thread's next `exec`. Returns the previous personality,
+/// or `None` if the host refuses.
 fn fix_addresses() -> Option<libc::c_ulong> {
     // SAFETY: `personality` touches no memory, and is async-signal-safe.
     unsafe {
@@ -94,8 +95,8 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     let exit_ms = if has_coverage { 10_000 } else { 500 };
 
     // A case's programs can outlive its process by a moment. They must not be left to PID 1, which
-    // in a container may never reap them. Under an emulator that lacks this call, they still are.
-    // SAFETY: this only sets a flag of the process, and takes no pointer.
+    // in a container may never reap them. So this process adopts them, except under an emulator
+    // that lacks this call. SAFETY: this only sets a flag of the process, and takes no pointer.
     unsafe { libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1_usize) };
 
     loop {

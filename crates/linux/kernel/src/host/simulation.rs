@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 /// The time that the running thread is given to make a system call after the deadline has passed.
 /// If it makes none, it counts as stuck.
 const GRACE: Duration = Duration::from_secs(1);
-/// How often [`Config::extends_deadline`] renews the deadline.
+/// The maximum number of times that [`Config::extends_deadline`] renews the deadline.
 const MAX_RENEWALS: u32 = 15;
 
 /// The reason why a simulation stopped early. It marks a limit of the simulation, and does not
@@ -62,7 +62,7 @@ pub(super) enum Reason {
 }
 
 impl Reason {
-    /// Says what the user can do about it.
+    /// Returns the remedy to show to the user, if there is one.
     fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Unsupported(_) => Some(
@@ -81,10 +81,10 @@ impl Reason {
     }
 }
 
-/// What a simulated thread tells the thread that has started the simulation.
+/// A message from a simulated thread to the watcher.
 pub(super) enum Event {
     End(Result<(), Reason>),
-    /// This thread waits at its gate, so that a snapshot can be taken.
+    /// This thread has parked itself, so that a snapshot can be taken.
     Offer(ThreadId),
     /// A thread waits for [`launcher::serve`].
     Launch,
@@ -113,7 +113,7 @@ pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Res
 }
 
 /// Like [`simulate`], but calls `on_offer` on this thread whenever the simulation offers a
-/// snapshot. If that forks, this returns in each fork.
+/// snapshot. If `on_offer` forks the process, this function returns in each fork.
 ///
 /// # Errors
 /// As for [`simulate`].
@@ -163,7 +163,8 @@ pub fn simulate_with_snapshots<T: Send>(
     Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
-/// Refuses a partial simulation, unless the test has asked for one.
+/// Fails if raw system calls cannot be trapped, unless `interpose_only` or
+/// `TRIBUNAL_ALLOW_UNTRAPPED=1` accepts that only the C library's functions are simulated.
 fn require_traps(config: &Config) -> Result<(), Halt> {
     let is_allowed =
         || std::env::var_os("TRIBUNAL_ALLOW_UNTRAPPED").is_some_and(|value| value == "1");
@@ -362,7 +363,7 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
              make system calls: it is busy, or needs a longer `deadline_s`"
         ),
         Reason::Stuck => {
-            // This comes first, because a frozen thread is always asleep.
+            // Check before freezing the thread, because a frozen thread is always asleep.
             let blocked = is_blocked(running);
             stacks::freeze(running);
             let what = match blocked {
@@ -376,7 +377,8 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
 }
 
 /// Returns the halt for the calls that programs have made although they are not modeled, if any.
-/// Each is given as what is missing, and the first call that needed it.
+/// Each entry of `calls` has the name of a missing feature, and a description of the first call
+/// that needed it.
 fn list_missing_calls(calls: &[(String, String)]) -> Option<Halt> {
     let names: Vec<&str> = calls.iter().map(|(what, _)| &**what).collect();
     let hint = "\n  hint     if the program has a fallback, name the call and its error in \

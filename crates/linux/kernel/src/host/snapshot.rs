@@ -1,10 +1,11 @@
 //! Freezes a simulation, and continues it any number of times in forks of its process.
 //!
 //! The thread that has started the simulation freezes it, and forks once for each further case. A
-//! fork has one thread and still shares its parent's shared memory, so it completes itself. It
-//! copies every memory file, orders each program's loader to fork, and maps the copies in place of
-//! the originals. It then restarts every real thread from the signal frame in which it was parked.
-//! A fork dies with its parent, and its programs with their pipe to it.
+//! fork has one thread and still shares its parent's shared memory, so it must rebuild the rest of
+//! the simulation. It copies every memory file, orders each program's loader to fork, and maps the
+//! copies in place of the originals. It then restarts every real thread from the signal frame in
+//! which it was parked. A fork is killed when its parent dies, and its programs are killed when
+//! their pipe to the fork closes.
 //!
 //! A *gate* is the semaphore at which a thread waits for its turn, and the *carrier* is the one
 //! real thread that runs all [`fibers`]. A file's *mirror* is the real memory file behind its maps.
@@ -24,7 +25,7 @@ use std::sync::PoisonError;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The most memory that a snapshot and those from which it descends may occupy, in bytes.
+/// The maximum memory that a snapshot and its ancestor snapshots may occupy together, in bytes.
 const MEMORY_LIMIT: u64 = 2 << 30;
 
 /// The exit status of a fork that cannot go on, for the reason [`STALE_MAP`].
@@ -65,7 +66,7 @@ struct ParkedThread {
 pub enum Forked {
     /// This is the fork, in which the simulation can go on.
     Child,
-    /// The fork has ended, and says whether another job of [`fork_each`](crate::fork_each) may
+    /// The fork has ended. The value is whether another job of [`fork_each`](crate::fork_each) may
     /// follow.
     Done(bool),
     /// The fork has ended without a result, for this reason.
@@ -80,7 +81,8 @@ impl Paused {
     /// Lets the simulation go on, and returns its new deadline if it has one.
     pub(super) fn resume(self) -> Option<Duration> {
         let Self { thread, frozen, deadline, .. } = self;
-        // This has references to the programs' threads, whose last one ends the process.
+        // `frozen` holds references to the programs' threads. A program's process is killed only
+        // when the last such reference is dropped.
         drop(frozen);
         let gate = Locked::new().threads[thread].gate.clone();
         gate.open();
@@ -107,7 +109,8 @@ impl Paused {
         Locked::new().kernel.move_next_stop(time);
     }
 
-    /// Prepares for [`fork`](Self::fork). Returns `false` if a later moment may be better.
+    /// Prepares for [`fork`](Self::fork). Returns `false` if no snapshot is possible now but one
+    /// may be later, as when two processes share their memory after `vfork`.
     ///
     /// # Errors
     /// If the host, a program or the memory limit allows no snapshot. The simulation can go on.
@@ -184,9 +187,9 @@ impl Paused {
         }
         let parent = std::process::id();
         // SAFETY: no other thread runs. The live ones are parked, and the killed ones wait at their
-        // gates forever. None is exiting, because the thread that has made the offer has waited for
-        // that when it resumed. A lock that one holds could only block the fork. The C library's
-        // `fork` is not used, because it would free their stacks.
+        // gates forever. None is exiting, because the thread that made the offer waited for any
+        // exiting thread when it last resumed. A lock that one holds could only block the fork. The
+        // C library's `fork` is not used, because it would free their stacks.
         match unsafe { raw::syscall(libc::SYS_clone, [libc::SIGCHLD as usize, 0, 0, 0, 0, 0]) } {
             0 => self.thaw(parent).map(|()| Forked::Child),
             errno @ ..0 => Err(io::Error::from_raw_os_error(-errno as i32)),
@@ -242,8 +245,9 @@ impl Paused {
             Self::abort();
         }
 
-        // Switches are cheapest on one core. The new threads inherit it and the programs are moved
-        // to it, so this thread keeps it only until they have all started.
+        // Switches are cheapest on one core. The new threads inherit this thread's affinity and the
+        // programs are moved to the same core, so this thread stays pinned only until they have all
+        // started.
         let all_cores = cores();
         stay_on_this_core();
         // SAFETY: this is the only thread of a new fork. After an error, `fork` ends the process.
@@ -306,8 +310,9 @@ fn cores() -> libc::cpu_set_t {
     }
 }
 
-/// Reaps children until this one has ended, or none is left. Returns its exit status. The others
-/// are the programs of forks, which have the same parent as their originals.
+/// Reaps children until `child` has ended, and returns its exit status. Returns `None` if a signal
+/// killed it, or if no child is left. The other children are the programs of forks, which have the
+/// same parent as their originals.
 fn reap_until(child: i32) -> Option<i32> {
     let mut status = 0;
     loop {

@@ -75,7 +75,8 @@ extern "C" fn on_request(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
     }
 }
 
-/// Returns the stack of a real thread.
+/// Signals a real thread to capture its stack. Returns `None` if the thread does not exist, or does
+/// not reply in time.
 fn ask(thread: i32) -> Option<Stack> {
     *lock(&REPLY) = None;
     if !raw::signal_thread(thread, libc::SIGRTMAX()) {
@@ -106,20 +107,20 @@ pub fn thread_dump() -> String {
     dump(Threads::Others)
 }
 
-/// Like [`thread_dump`], with each thread on its own.
+/// Returns the contents of [`thread_dump`] as a separate description for each thread.
 pub fn describe_threads() -> Vec<ThreadDescription> {
     let _inside = InKernel::enter();
     describe(Threads::Others)
 }
 
-/// What a thread waits for, and its stack.
+/// A description of one thread: what it waits for, and its stack.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ThreadDescription {
     /// Its machine.
     pub machine: Id,
-    /// Indented lines, each after a line break.
+    /// The thread's state and stack, as indented lines that each begin with a line break.
     pub text: String,
-    /// Whether its stack has a line of the user's code.
+    /// Whether its stack has a line of the user's code. Always `true` for a program's thread.
     pub is_in_user_code: bool,
     /// Whether it belongs to a program, and not to this process.
     pub is_of_program: bool,
@@ -217,8 +218,8 @@ fn describe(which: Threads) -> Vec<ThreadDescription> {
     all
 }
 
-/// Formats the innermost frames of a stack. If libraries fill those, the user's first ones replace
-/// the outer half.
+/// Formats the innermost frames of a stack. If all of those are in libraries, the outer half is
+/// replaced by the frames that start at the user's innermost one.
 fn format_stack(frames: &[Frame]) -> String {
     let first_own = frames.iter().position(Frame::is_user_code).unwrap_or(0);
     let hidden = if first_own < SHOWN_FRAMES { 0..0 } else { SHOWN_FRAMES / 2..first_own };

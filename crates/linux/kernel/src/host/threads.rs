@@ -26,7 +26,7 @@ use std::time::Duration;
 const REAL: u8 = 0;
 const SIMULATED: u8 = 1;
 
-/// The arguments of [`Locked::preempt`].
+/// The argument of [`Locked::preempt`] before a system call. `AFTER_CALL` is the one after it.
 pub(super) const BEFORE_CALL: bool = false;
 pub(super) const AFTER_CALL: bool = true;
 
@@ -44,7 +44,7 @@ thread_local! {
 pub(super) static SIMULATION: Mutex<Option<Box<Simulation>>> = Mutex::new(None);
 /// The real id of the running thread, which for a fiber is its carrier's.
 pub(super) static RUNNING: AtomicI32 = AtomicI32::new(0);
-/// The real id of a thread that has left the simulation and may not have exited yet.
+/// The real id of a thread that has left the simulation and may not have exited yet, or 0.
 static EXITING: AtomicI32 = AtomicI32::new(0);
 /// The function that runs first on each simulated thread.
 pub(super) static THREAD_HOOK: OnceLock<fn()> = OnceLock::new();
@@ -81,8 +81,8 @@ impl InKernel {
     /// inside it.
     #[inline]
     pub(super) fn enter() -> Option<Self> {
-        // SAFETY: only this thread writes to it. An atomic load could have a breakpoint, whose
-        // handler calls this function.
+        // SAFETY: only this thread writes to its selector. An atomic load could have a breakpoint,
+        // whose handler calls this function.
         let simulated =
             SELECTOR.with(|selector| unsafe { selector.as_ptr().read_volatile() }) == SIMULATED;
         simulated.then(|| {
@@ -108,7 +108,8 @@ impl Drop for InKernel {
 #[inline]
 fn select(value: u8) {
     compiler_fence(Ordering::SeqCst);
-    // SAFETY: no other thread uses it. It is not an atomic store for the reason in `enter`.
+    // SAFETY: no other thread uses this selector. The store is not atomic, because an atomic
+    // instruction could have a breakpoint, whose handler calls this function.
     SELECTOR.with(|selector| unsafe { selector.as_ptr().write_volatile(value) });
     fibers::select(value);
     compiler_fence(Ordering::SeqCst);
@@ -326,7 +327,7 @@ fn begin(is_first: bool) {
 /// A thread's start routine. `pthread_exit` unwinds through it.
 pub(super) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
 
-/// What a new thread needs to start.
+/// The arguments that `create` passes to a new thread.
 struct Launch {
     thread: ThreadId,
     gate: Arc<Gate>,

@@ -14,10 +14,11 @@ use node::{Map, Rng, mix};
 use std::collections::BTreeMap;
 use world::parts::nanos;
 
-/// The most bytes that are captured in one run, and of one stream.
+/// The maximum number of bytes captured in one run. `MAX_STREAM` is the limit for each stream.
 const MAX_CAPTURED: usize = 64 << 20;
 const MAX_STREAM: usize = 8 << 20;
-/// The least latency of a loopback packet that is not immediate, and the most that is added to it.
+/// The minimum latency of a loopback packet that is not delivered immediately. A random time below
+/// `LOOPBACK_JITTER` is added to it.
 const LOOPBACK_LATENCY: u64 = 10_000;
 const LOOPBACK_JITTER: u64 = 20_000;
 
@@ -51,7 +52,7 @@ pub(super) struct Position {
     pub(super) offset: u64,
 }
 
-/// What faults do to one packet.
+/// The combined effect of all faults on one packet.
 #[derive(Clone, Copy)]
 pub(super) struct PacketFate {
     pub(super) is_lost: bool,
@@ -76,7 +77,8 @@ pub(super) struct LinkKey {
     key: u64,
     /// The number of the first connection that is newer than the key.
     first_new: usize,
-    /// For each connection, or `None` for datagrams, the number of draws in each direction.
+    /// The number of draws for incoming and for outgoing packets, keyed by the connection's number,
+    /// or by `None` for datagrams.
     draws: BTreeMap<Option<usize>, [u64; 2]>,
 }
 
@@ -88,13 +90,15 @@ impl Kernel {
         from == to && self.config.network.delay == 0
     }
 
-    /// Draws the later packets to and from a machine from `key`, whatever was sent before.
+    /// Reseeds the random choices for all later packets to and from a machine with `key`, so that
+    /// they do not depend on earlier traffic.
     pub(crate) fn rekey_links(&mut self, machine: Id, key: u64) {
         let first_new = self.net.connections.count();
         self.net.keys.insert(machine, LinkKey { key, first_new, draws: BTreeMap::new() });
     }
 
-    /// Returns the RNG for the next packet of a TCP connection, or else for the next datagram.
+    /// Returns the RNG for the next packet of a TCP connection, or for the next datagram if
+    /// `connection` is `None`.
     pub(super) fn link_rng(&mut self, from: Id, to: Id, connection: Option<usize>) -> Rng {
         let is_outgoing = self.net.keys.contains_key(&from);
         let Some(link) = self.net.keys.get_mut(if is_outgoing { &from } else { &to }) else {
@@ -140,8 +144,8 @@ impl Kernel {
         if delayed { rng.below(nanos(network.tail).max(1)) } else { 0 }
     }
 
-    /// Counts a packet, and returns the fate that was drawn for it with its triggers applied. Each
-    /// fault is logged with the text from `describe`.
+    /// Counts a packet, and returns its fate: the random faults in `drawn`, plus those of any
+    /// triggers that fire at this packet. Each fault is logged with the text from `describe`.
     pub(super) fn apply_faults(
         &mut self,
         link @ (from, to): (Id, Id),
@@ -156,7 +160,7 @@ impl Kernel {
         }
         let packet = *count;
 
-        // Each fault, with the number of its trigger unless it was drawn.
+        // Each fault, with the number of its trigger, or `None` if it was drawn at random.
         let mut faults = Vec::new();
         if is_lost {
             faults.push((PacketFault::Loss, None));
@@ -223,7 +227,7 @@ impl Kernel {
         }
 
         let Packet { from, to, body } = packet;
-        // Whatever breaks a connection tells both ends, on either side of a partition.
+        // The simulated proxy that breaks a connection notifies both ends, even across a partition.
         let is_notice = matches!(&body, Body::Tcp(segment) if self.is_broken(segment));
         let is_cut = from != to && self.net.cut.contains(&(from, to)) && !is_notice;
         if !self.machines[to.0].powered || is_cut {

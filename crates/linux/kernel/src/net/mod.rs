@@ -44,7 +44,8 @@ pub(crate) struct Net {
     pub(crate) hidden_while_down: Set<Id>,
     /// The addresses that a TCP socket reports in place of its peer's own.
     pub(crate) shown_addresses: Map<IpAddr, IpAddr>,
-    /// The position of the address that came first in the last reply for each asker and name.
+    /// For each querying machine and name, the index of the address that came first in the last DNS
+    /// reply.
     rotations: Map<(Id, String), usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,
     pub(crate) closings: Vec<Closing>,
@@ -54,7 +55,7 @@ pub(crate) struct Net {
     standstill: Standstill,
     /// The links that hold their packets back, with those packets.
     held: Map<(Id, Id), Vec<Packet>>,
-    /// The number of packets on each link, without bare acknowledgements.
+    /// The number of packets on each link, not counting bare acknowledgements.
     pub(crate) packets: Map<(Id, Id), u32>,
     /// The first machine and port to refuse a peer because it listens on another address.
     pub(crate) unreachable_listener: Option<(Id, u16)>,
@@ -64,7 +65,7 @@ pub(crate) struct Net {
     is_healed: bool,
     /// Whether TCP segments are no longer split at random.
     pub(crate) keeps_writes_whole: bool,
-    /// The arrivals and retransmissions that were pending when those faults ended.
+    /// The timers of the arrivals and retransmissions that were pending at the heal.
     backlog: Vec<TimerId>,
     /// The loopback packets that are delivered before the current operation returns.
     loopback: VecDeque<Packet>,
@@ -80,7 +81,7 @@ pub(crate) struct Net {
     unix_names: Map<(Id, UnixKey), usize>,
 }
 
-/// What happens when one of the network's timers fires.
+/// The event of a network timer. Each `usize` is the index of a TCP socket.
 pub(crate) enum Event {
     Arrival(Box<Packet>),
     /// A TCP socket retransmits, probes a closed window, or ends a lingering state.
@@ -106,7 +107,8 @@ impl Kernel {
         self.flush_loopback();
     }
 
-    /// Ends the random faults of packets and lookups, and notes the timers that they have left.
+    /// Ends the random faults of packets and lookups, and records the arrivals and retransmissions
+    /// that are still pending.
     pub(crate) fn heal_network(&mut self) {
         self.net.is_healed = true;
         self.net.name_faults.retain(|fault| fault.hits_test);

@@ -219,7 +219,8 @@ impl Kernel {
         self.udp_transmit(id, Payload::Bytes(&bytes), Some(to), &ancillary)
     }
 
-    /// Checks the start of a datagram, and returns its destination.
+    /// Validates the first send of a datagram, and returns its destination. An unbound socket gets
+    /// an ephemeral port.
     fn udp_destination(
         &mut self,
         id: usize,
@@ -321,7 +322,7 @@ impl Kernel {
         }
     }
 
-    /// Finds the socket that gets what `remote` sends to `local`.
+    /// Finds the socket that receives the datagrams from `remote` to `local`.
     fn find_udp(&self, here: Id, local: SocketAddr, remote: SocketAddr) -> Option<usize> {
         let rank = |id: &usize| {
             let socket = &self.net.udp[*id];

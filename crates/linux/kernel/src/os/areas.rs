@@ -5,7 +5,7 @@ use super::files::MemoryFile;
 use std::io;
 use std::ops::Range;
 
-/// One map.
+/// One memory map of a process.
 #[derive(Default)]
 pub(crate) struct Area {
     pub(crate) addresses: Range<usize>,
@@ -16,14 +16,14 @@ pub(crate) struct Area {
     pub(crate) anonymous: u64,
 }
 
-/// An advice of `madvise` that keeps a map, or its contents, from a fork.
+/// A `madvise` setting that excludes a map, or its contents, from a fork.
 #[derive(Clone, Copy)]
 pub(crate) struct ForkAdvice {
     /// Its name among the `VmFlags` of `smaps`.
     flag: &'static str,
-    /// The argument of `madvise` that gives it.
+    /// The argument of `madvise` that turns the setting on.
     pub(crate) give: i32,
-    /// The argument that undoes it.
+    /// The argument of `madvise` that turns the setting off.
     pub(crate) undo: i32,
 }
 
@@ -32,10 +32,10 @@ const FORK_ADVICE: [ForkAdvice; 2] = [
     ForkAdvice { flag: "wf", give: libc::MADV_WIPEONFORK, undo: libc::MADV_KEEPONFORK },
 ];
 
-/// What a map shares with a fork of its process.
+/// The memory that a map shares with a fork of its process.
 #[derive(Default, PartialEq)]
 pub(crate) enum Sharing {
-    /// Nothing that can change.
+    /// The map shares nothing that can change.
     #[default]
     Private,
     /// The [`MemoryFile`] with this inode, from this offset. A private map shows its changes too,
@@ -104,7 +104,7 @@ struct Cgroup {
     used: [&'static str; 2],
 }
 
-/// Versions 2 and 1.
+/// The files of cgroup v2, and then those of cgroup v1.
 const CGROUPS: [Cgroup; 2] = [
     Cgroup { limit_file: "memory.max", statistics_file: "memory.stat", used: ["anon ", "shmem "] },
     Cgroup {

@@ -1,7 +1,7 @@
 //! Reads the symbols of this process's executable.
 //!
-//! Listing them neither allocates nor keeps a map, so a run that does that has the same addresses
-//! as one that does not.
+//! Listing the symbols neither allocates nor leaves a memory map behind, so it does not change the
+//! addresses that a run sees.
 
 use super::unwind::Elf;
 use super::{raw, suspensions};
@@ -15,7 +15,8 @@ pub(crate) struct Symbol<'a> {
     pub(crate) name: &'a [u8],
     /// Where it is in this process.
     pub(crate) addresses: Range<usize>,
-    /// For a static, its bytes at the start of the process. Those of a zeroed one are empty.
+    /// A static's initial bytes, or `None` for a function. The slice is empty for a
+    /// zero-initialized static.
     pub(crate) initial: Option<&'a [u8]>,
 }
 
@@ -97,7 +98,7 @@ fn with_own_file<T>(read: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
     result
 }
 
-/// Returns whether a name has these bytes. This is fast in an unoptimized build too.
+/// Returns whether `name` contains `part`. This is fast in an unoptimized build too.
 pub(crate) fn contains(name: &[u8], part: &[u8]) -> bool {
     // SAFETY: both pointers are valid for their lengths.
     let found =

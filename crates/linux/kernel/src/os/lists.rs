@@ -1,10 +1,12 @@
-//! Lists that grow with every message of a run.
+//! Reserves memory for the lists that grow with every message of a run.
 
 use super::raw;
 
-/// The room that a list starts with. `malloc` maps a block of over 32 MiB by itself.
+/// The initial capacity of a list, in bytes. `malloc` gives a block of over 32 MiB a memory map of
+/// its own, outside the heap.
 const RESERVED: usize = 40 << 20;
-/// The part of a list that keeps small pages, because a short run would not repay a huge one.
+/// The number of bytes at the start of a list that stay on small pages, because a huge page would
+/// cost a short run more than it saves.
 const SMALL_PART: usize = 256 << 10;
 const HUGE_PAGE: usize = 2 << 20;
 

@@ -49,7 +49,8 @@ impl Memory for LocalMemory {
     }
 }
 
-/// A process's memory, as the real kernel sees it: a bad address is an error, and no fault.
+/// A process's memory, as the real kernel sees it: a bad address returns an error instead of
+/// raising a signal.
 pub(crate) trait RealMemory {
     fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno>;
 

@@ -1,4 +1,4 @@
-//! What the simulation needs from the real operating system: files, memory and child processes.
+//! The simulation's interface to the real operating system: files, memory and child processes.
 
 #![expect(unsafe_code, reason = "this module calls the C library and the real kernel")]
 
@@ -31,7 +31,8 @@ pub(crate) static OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
 /// Whether the current simulation has made progress since its deadline was last set.
 pub(crate) static HAS_PROGRESSED: AtomicBool = AtomicBool::new(false);
 
-/// Notes work that a spinning program would not do.
+/// Records that the simulation has done work that a spinning program would not do. This allows
+/// `Config::extends_deadline` to renew the deadline.
 pub(crate) fn note_progress() {
     HAS_PROGRESSED.store(true, Ordering::Relaxed);
 }

@@ -91,7 +91,8 @@ pub(crate) fn has_user_dispatch() -> bool {
     })
 }
 
-/// Returns whether the host allows seccomp filters. If so, it fails to read a null one.
+/// Returns whether the host allows seccomp filters. Such a host rejects a null filter with
+/// `EFAULT`.
 pub(crate) fn has_seccomp() -> bool {
     let set_filter = libc::SECCOMP_SET_MODE_FILTER as usize;
     // SAFETY: with a null filter, the call fails and changes nothing.

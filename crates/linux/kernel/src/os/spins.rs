@@ -1,15 +1,16 @@
 //! Detects a thread that spins while it waits for another thread to change some memory.
 //!
-//! A thread that has run for long is interrupted and single-stepped. It spins if two laps in a row
-//! have the same registers and read the same memory, because every later lap then does too. It is
-//! stopped at the point of the lap where its registers compare lowest. That does not depend on when
-//! it was interrupted, so the run stays deterministic. Any other thread continues, unaffected.
+//! A thread that has run for long is interrupted and single-stepped. A *lap* is one iteration of
+//! its loop. The thread spins if two laps in a row have the same registers and read the same
+//! memory, because every later lap then does too. It is stopped at the point of the lap where its
+//! registers compare lowest. That does not depend on when it was interrupted, so the run stays
+//! deterministic. Any other thread continues, unaffected.
 //!
 //! This rule is the same for all threads. Its two users differ in when they apply it, and in where
 //! a thread may stop:
 //!
-//! - `os::child` checks a program's thread once it has computed for long. That may stop anywhere,
-//!   because its process has no state of the simulation.
+//! - `os::child` checks a program's thread once it has computed for long. Such a thread may stop
+//!   anywhere, because its process has no state of the simulation.
 //! - `host::steps::spins` checks a closure's thread only while another one is stopped between
 //!   instructions, and so may hold a lock. It shares the simulation's process, so it may stop only
 //!   in the test's own code. Its check runs in a signal handler, and the thread may be in `malloc`.
@@ -55,7 +56,8 @@ pub(crate) struct Check {
     longest_lap: u32,
     /// The registers with which each lap begins.
     start: Option<Registers>,
-    /// The lowest registers at which the thread may stop.
+    /// The lexicographically lowest registers seen at a point where the thread may stop. A spinning
+    /// thread is stopped at that point.
     lowest: Option<Registers>,
     finished_laps: u32,
     /// The length and the hash of this lap so far.
@@ -77,7 +79,8 @@ impl Check {
         }
     }
 
-    /// Looks at the thread before its next instruction. Returns `None` if that must be stepped.
+    /// Examines the thread before its next instruction. Returns `None` if the check is not
+    /// finished: the caller must then step the thread, and call this again.
     pub(crate) fn observe(&mut self, thread: &dyn Stepped) -> Option<Finding> {
         let registers = thread.registers();
         if self.start == Some(registers) {
@@ -106,14 +109,15 @@ impl Check {
             }
             // The laps are equal, so the thread only has to reach its place to stop.
             LAPS => return (self.lowest == Some(registers)).then_some(Finding::Spins),
-            // A whole lap has had no such place.
+            // A whole lap has passed without a place at which the thread may stop.
             _ => return Some(Finding::Computes),
         }
         None
     }
 }
 
-/// Hashes the memory that the next instruction names. A loop may count there, and not in registers.
+/// Hashes the memory operands of the next instruction. A loop whose counter is in memory repeats
+/// its registers, but does not spin.
 fn hash_operands(thread: &dyn Stepped) -> u64 {
     const WORD: usize = 8;
     const LONGEST_VECTOR: usize = 64;

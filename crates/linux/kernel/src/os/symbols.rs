@@ -11,7 +11,8 @@ use std::path::Path;
 
 const MAX_FRAMES: usize = 24;
 
-/// The beginnings of the names of functions that act for their callers.
+/// The beginnings of the names of standard-library and runtime functions. A report names their
+/// callers instead.
 #[rustfmt::skip]
 pub(super) const RUNTIME_FUNCTIONS: [&str; 17] = [
     "core::", "std::", "alloc::", "hashbrown::",
@@ -22,7 +23,7 @@ pub(super) const RUNTIME_FUNCTIONS: [&str; 17] = [
     // Go.
     "runtime.", "sync.", "sync/",
 ];
-/// The parts of paths that belong to a language.
+/// The path fragments that identify a language's standard library or runtime.
 const RUNTIME_PATHS: [&str; 6] =
     ["/rustc/", "/rust/library/", "/usr/include/", "/libc.so", "/libstdc++", "/ld-linux"];
 
@@ -81,7 +82,8 @@ impl Symbols {
     }
 }
 
-/// Names the first of a stack's places that does not belong to the language.
+/// Formats the innermost place outside the language's standard library and runtime. If there is
+/// none, returns the innermost function without a source location.
 pub(crate) fn name_first_own(places: &[Place], project: &Path) -> Option<String> {
     let Some(Place { function, file, line }) = places.iter().find(|place| place.is_own()) else {
         return Some(format!("in {}", places.first()?.function));

@@ -1,4 +1,4 @@
-//! Finds the caller of a stack frame, by its binary's tables for exceptions.
+//! Finds the caller of a stack frame, from its binary's unwind tables (`.eh_frame`).
 
 use addr2line::gimli::{self, CfaRule, RegisterRule, UnwindSection as _, X86_64};
 use object::read::elf::ElfFile64;
@@ -22,7 +22,8 @@ pub(crate) struct Layout {
     /// The caller's stack pointer is this far above `bp` or `sp`.
     size: i64,
     counts_from_bp: bool,
-    /// Where the return address and the caller's `bp` are, from the caller's stack pointer.
+    /// The offset of the return address from the caller's stack pointer. `saved_bp` is the offset
+    /// of the caller's `bp`, if the function has saved it.
     return_address: i64,
     saved_bp: Option<i64>,
 }
@@ -54,7 +55,7 @@ impl<'a> Tables<'a> {
         Self { frames: section(elf, ".eh_frame").into(), index, bases }
     }
 
-    /// Returns the addresses of each function. Even a stripped binary has those.
+    /// Returns the addresses of each function. Even a stripped binary has these tables.
     pub(super) fn functions(&self) -> Vec<Range<u64>> {
         let mut functions = Vec::new();
         let mut entries = self.frames.entries(&self.bases);

@@ -77,8 +77,8 @@ pub(crate) fn operands(
     operands.filter_map(move |operand| instruction.virtual_address(operand, 0, value))
 }
 
-/// Carries out a load into the accumulator, as unoptimized Rust makes its atomic ones. Returns
-/// `None` for any other instruction, and for one that would fault.
+/// Emulates a load into the accumulator, which is how unoptimized Rust compiles an atomic load.
+/// Returns `None` for any other instruction, and for one that would fault.
 pub(crate) fn emulate_load(
     instruction: &Instruction,
     memory: &dyn RealMemory,

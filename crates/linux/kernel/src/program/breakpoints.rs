@@ -24,14 +24,15 @@ use std::sync::Arc;
 const INT3: u8 = 0xcc;
 const LOCK_PREFIX: u8 = 0xf0;
 
-/// What is not simulated, as the reason for an unknown verdict.
+/// This text and `OWN_CODE` name a behavior that is not simulated, as the reason for an unknown
+/// verdict.
 const COPIED_CODE: &str = "a program that copies its own code, which has breakpoints in this case";
 const OWN_CODE: &str = "a program that protects its own code, which has breakpoints in this case";
 
 /// The breakpoints of all programs.
 #[derive(Default)]
 pub(crate) struct Patches {
-    /// By the id of each address space that has had any.
+    /// The address spaces that have ever had breakpoints, keyed by id.
     spaces: Map<u64, Patched>,
     /// The files that have been scanned for sites, with `None` for those that could not be.
     binaries: Map<Ino, Option<Arc<Binary>>>,
@@ -46,15 +47,15 @@ struct Patched {
 
 /// How a thread has left a site.
 pub(crate) enum Departure {
-    /// It can run on.
+    /// The thread can continue.
     Free,
-    /// It has been preempted, before or after the instruction.
+    /// The thread has been preempted, before or after the instruction.
     Preempted,
     /// The instruction has raised a signal.
     Faulted(Trap),
 }
 
-/// What [`patch`] does to the sites.
+/// Whether [`patch`] sets or removes breakpoints.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
     Arm,
@@ -115,8 +116,9 @@ impl Kernel {
         for CodeMap { addresses, offset } in maps.lines().filter_map(CodeMap::parse) {
             let start = addresses.start as usize;
             let library = self.maps_within(start..start + 1).next().map(|map| map.inode);
-            // The program has mapped its libraries itself. Code that it has not mapped is its
-            // executable, or from `LINKER` on, the dynamic linker or the loader, which are skipped.
+            // The program has mapped its libraries itself. Any other code is its executable if it
+            // lies below `LINKER`. From there on it is the dynamic linker or the loader, which get
+            // no breakpoints.
             let inode = match (library, executable) {
                 (Some(library), _) => library,
                 (None, Some(executable)) if start < LINKER.start => executable,
@@ -176,7 +178,8 @@ impl Kernel {
         Ok(true)
     }
 
-    /// Takes a thread through the site before which it stands, if it does.
+    /// Moves a thread past the breakpoint at which it has stopped, if any, and applies a preemption
+    /// that is due before or after the instruction.
     pub(crate) fn leave_breakpoint(&mut self, thread: ThreadId) -> SysResult<Departure> {
         let Some(site) = self.programs.task(thread).site else { return Ok(Departure::Free) };
         if self.preempt_before_site(thread) {
@@ -252,7 +255,7 @@ impl CodeMap {
     }
 }
 
-/// Sets or removes the breakpoints in some code. It is writable for as long as it has any.
+/// Sets or removes the breakpoints in some code. The code stays writable while it has breakpoints.
 fn patch(real: &child::Thread, part: &Mapped, change: Change) -> SysResult<()> {
     let arms = change == Change::Arm;
     let Range { start, end } = part.addresses;

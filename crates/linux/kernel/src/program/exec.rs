@@ -25,14 +25,15 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::sync::Arc;
 
-/// What a process has executed, as `/proc/self` shows it.
+/// A process's executable, arguments and environment, as `/proc/self` shows it.
 #[derive(Default)]
 pub(crate) struct Image {
     pub(crate) executable: Vec<u8>,
     pub(crate) inode: Option<Ino>,
     pub(crate) arguments: Vec<Vec<u8>>,
     pub(crate) environment: Vec<Vec<u8>>,
-    /// Whether its dynamic linker is also its C library, as with musl, and stems from an image.
+    /// Whether its dynamic linker is also its C library, as with musl, and comes from a container
+    /// image.
     pub(crate) has_libc_linker: bool,
     /// The auxiliary vector.
     pub(crate) auxiliary: Vec<u8>,

@@ -180,7 +180,8 @@ impl Kernel {
         self.end_job(pid, status);
         self.programs.process(pid).status = Some(status);
 
-        // The groups depend on who is whose parent, so they are listed before that changes.
+        // The groups depend on the parent of each process, so they are listed before the children
+        // are reparented.
         let groups = self.groups_anchored_through(pid);
         self.give_up_children(machine, pid, parent);
         self.report_end(pid, status);
@@ -225,8 +226,8 @@ impl Kernel {
         }
     }
 
-    /// Tells a zombie's parent of it. A parent that ignores `SIGCHLD` gets no signal, even if it
-    /// has blocked that.
+    /// Notifies a parent that its child has ended. A parent that ignores `SIGCHLD` gets no signal,
+    /// even if it has also blocked `SIGCHLD`.
     fn report_end(&mut self, pid: Pid, status: i32) {
         let Some(&Process { parent, .. }) = self.programs.processes.get(&pid) else { return };
         let action =

@@ -60,10 +60,12 @@ use std::sync::Arc;
 
 /// The virtual time that reading a clock takes, in nanoseconds.
 const READ_TIME: u64 = 100;
-/// The time of a read in .NET, which times `pause` and `getcpu` by repeating them until up to 4 µs
-/// pass between two reads. Computing takes no virtual time, so it would run billions of them. A
-/// read that takes this long ends each measurement at once. Slowing the successive reads of every
-/// program would work too, but makes their saved cases drift.
+/// The virtual time that reading a clock takes in a .NET process, in nanoseconds.
+///
+/// .NET measures `pause` and `getcpu` by repeating them until up to 4 µs pass between two clock
+/// reads. Computing takes no virtual time, so it would run billions of them. A read that takes this
+/// long ends each measurement at once. Slowing the successive reads of every program would work
+/// too, but makes their saved cases drift.
 const DOTNET_READ_TIME: u64 = 4000;
 
 /// The state of the programs of all machines.
@@ -107,7 +109,7 @@ pub(crate) struct Programs {
 /// The calls that programs have made although they are not modeled.
 #[derive(Default)]
 pub(crate) struct Missing {
-    /// What is not modeled, and the first call that needed it.
+    /// The name of each missing feature, with a description of the first call that needed it.
     pub(crate) calls: Vec<(String, String)>,
     /// How often such a call was made.
     pub(crate) count: u32,
@@ -173,7 +175,8 @@ pub(crate) struct Task {
     site: Option<Site>,
     /// How often it has been found spinning since its last trap.
     pub(crate) spins: u32,
-    /// The call that has failed with `EMFILE` and not succeeded since, and the number of failures.
+    /// The number of a system call that keeps failing with `EMFILE`, and how often it has failed
+    /// since it last succeeded.
     pub(crate) descriptor_failures: Option<(i64, u32)>,
     /// Whether a stop of its process has interrupted its current call.
     pub(crate) was_stopped: bool,
@@ -191,13 +194,13 @@ pub(crate) struct Task {
     saved_vectors: Map<usize, Vec<u8>>,
 }
 
-/// What a thread does when it is next scheduled.
+/// The state of a thread, which decides what it does when it is next scheduled.
 pub(crate) enum State {
-    /// It has not run yet.
+    /// The thread has not run yet.
     New,
-    /// It handles its pending signals, and continues to run.
+    /// The thread handles its pending signals, and continues to run.
     Ready,
-    /// It attempts its call, for the first time or again.
+    /// The thread attempts its call, for the first time or again.
     Calling(Box<Pending>),
 }
 

@@ -1,4 +1,11 @@
 //! Decides when a snapshot of a simulation is worth its cost, and holds clients back for one.
+//!
+//! A *snapshot* is a frozen simulation that later cases fork, instead of repeating its start. Costs
+//! and savings are measured in programs' system calls: a snapshot saves the calls made since the
+//! previous offer.
+//!
+//! A *gated* machine runs until it first tries to reach another machine, and is paused at that
+//! call, its *gate*.
 
 use super::{Pending, Process};
 use crate::id::{Id, ThreadId};
@@ -6,10 +13,12 @@ use crate::memory::{Addr, Memory};
 use crate::os::child::LiveProcess;
 use crate::state::Kernel;
 
-/// The number of calls that take about as long as forking a simulation, and as forking a process.
+/// The cost of forking a simulation, in system calls. Each of its programs' processes adds
+/// `CALLS_PER_PROCESS`.
 const CALLS_PER_SNAPSHOT: usize = 100;
 const CALLS_PER_PROCESS: usize = 30;
-/// Before the last moment, a snapshot must save this many times its cost.
+/// A snapshot must save this many times its cost. The last one before [`Offers::until`] only has to
+/// break even.
 const MIN_GAIN: usize = 3;
 
 /// The period in which an idle simulation offers snapshots.
@@ -21,8 +30,8 @@ pub(crate) struct Offers {
 }
 
 impl Kernel {
-    /// Returns whether to offer a snapshot now. Time is then about to pass, so the offer cannot
-    /// change the order of any threads.
+    /// Returns whether to offer a snapshot now. An offer is made only while the simulation is idle
+    /// and virtual time is about to advance, so the offer cannot change the order of any threads.
     pub(crate) fn is_snapshot_due(&self) -> bool {
         let Offers { until, calls } = self.programs.offers;
         let Some(next) = (self.now < until).then(|| self.idle_until()).flatten() else {
@@ -83,7 +92,8 @@ impl Kernel {
         self.machines[machine].ended_threads += usize::from(call.number == libc::SYS_exit);
     }
 
-    /// Returns whether a machine's programs have started several threads, of which one has ended.
+    /// Returns whether a machine's programs have started several threads, of which at least one has
+    /// ended. Such threads may have raced. Main threads do not count.
     pub(crate) fn has_finished_worker(&self, machine: Id) -> bool {
         let own = self.programs.processes.values().filter(|process| process.machine == machine);
         let running: usize = own.map(|process| process.threads.len().saturating_sub(1)).sum();

@@ -35,11 +35,11 @@ pub struct Program {
     directory: PathBuf,
     /// The descriptors of a closure that become its first standard streams.
     streams: Vec<i32>,
-    /// Its container and its user there.
+    /// The program's container and its user there, or `None` outside a container.
     credentials: Option<Credentials>,
     /// Whether it is PID 1 of its container, although it is started as a job.
     pub(super) is_init: bool,
-    /// Whether it has the standard streams of the real process, as a job.
+    /// Whether it is a job that uses the standard streams of the real process.
     pub(super) is_attached: bool,
 }
 
@@ -70,13 +70,13 @@ impl Program {
         }
     }
 
-    /// Makes it run in a container, as a user with these supplementary groups.
+    /// Runs the program in a container, as a user with these supplementary groups.
     #[must_use]
     pub fn in_container(self, container: ContainerId, user: Ownership, groups: &[u32]) -> Self {
         Self { credentials: Some(Credentials::of_container(container, user, groups)), ..self }
     }
 
-    /// Makes it PID 1 of its container, even as a job. Nothing else may be running there.
+    /// Makes the program PID 1 of its container, even as a job. Nothing else may be running there.
     #[must_use]
     pub fn as_init(self) -> Self {
         Self { is_init: true, ..self }
@@ -88,20 +88,21 @@ impl Program {
         Self { streams: vec![stdin, stdout], ..self }
     }
 
-    /// Gives it one descriptor of the calling closure as its standard input.
+    /// Gives the program one descriptor of the calling closure as its standard input.
     #[must_use]
     pub fn with_input(self, stdin: i32) -> Self {
         Self { streams: vec![stdin], ..self }
     }
 
-    /// Sets one of its environment variables.
+    /// Sets an environment variable of the program.
     #[must_use]
     pub fn with_variable(mut self, name: &str, value: &str) -> Self {
         self.environment.insert(name.into(), value.into());
         self
     }
 
-    /// Gives it the standard streams of the real process. Virtual time stands still while it reads.
+    /// Gives the program the standard streams of the real process. Virtual time stands still while
+    /// it reads its standard input.
     #[must_use]
     pub fn attached(self) -> Self {
         Self { is_attached: true, ..self }
@@ -112,8 +113,9 @@ impl Program {
     }
 }
 
-/// How unlikely a command of a shell is to be the server. The lowest is asked to stop: in
-/// `server | tee log`, that is `server`.
+/// The rank of a shell's command as the target of a request to stop. The commands with the lowest
+/// rank are taken to be the server: in `server | tee log`, `tee` ranks higher because it reads a
+/// pipe.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct StopRank {
     lacks_handler: bool,
@@ -151,8 +153,9 @@ impl Kernel {
     }
 
     /// Returns the processes that a request to stop is meant for, given a machine's first process.
-    /// `sh -c` would die of the signal without passing it on, so its commands get it instead. Those
-    /// that handle it are preferred, and then those that do not filter another's output.
+    /// `sh -c` would die of the signal without passing it on, so its commands get it instead.
+    /// Commands with a `SIGTERM` handler are preferred, and among equals, those whose standard
+    /// input is not a pipe.
     fn stop_targets(&mut self, first: Pid) -> Vec<Pid> {
         let mut ranked = Vec::new();
         for pid in self.commands(first) {
@@ -198,7 +201,8 @@ impl Kernel {
         input.is_some_and(|file| matches!(file.kind, Kind::Pipe(_)))
     }
 
-    /// Starts a process that has no parent. If it `is_first`, it starts its machine's container.
+    /// Starts a process that has no parent. If `is_first` is set, this also starts the machine's
+    /// container, if it has one.
     pub(super) fn start_process(
         &mut self,
         machine: Id,
@@ -233,7 +237,8 @@ impl Kernel {
         program: &Program,
         entrypoint: Option<Pid>,
     ) -> SysResult<Pid> {
-        // The streams are the caller's descriptors, so they are resolved while that is current.
+        // The streams are the caller's descriptors, so they are resolved while the caller is still
+        // the current process.
         let streams = program.streams.iter().map(|fd| self.descriptors.resolve(*fd));
         let mut streams = streams.collect::<SysResult<Vec<_>>>()?;
 

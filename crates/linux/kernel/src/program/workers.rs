@@ -21,7 +21,7 @@ pub(crate) struct Workers {
     spare: Vec<ThreadId>,
 }
 
-/// One request in flight, and how far it has got.
+/// One request in flight, and its progress.
 pub(crate) struct Worker {
     /// The process that has submitted the request.
     pub(crate) pid: Pid,
@@ -30,7 +30,7 @@ pub(crate) struct Worker {
     pub(crate) progress: Progress,
 }
 
-/// What a request asks for.
+/// The operation that a request performs.
 pub(crate) enum Work {
     Sync(SyncTarget),
     Write(DirectWrite),

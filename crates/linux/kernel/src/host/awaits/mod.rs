@@ -2,10 +2,13 @@
 //!
 //! *Drop code* is the function `drop_in_place` that rustc generates for a closure or a future.
 //!
-//! The drop code of an `async` block first looks at its state. If it is suspended, the code then
-//! drops the future that it awaits, under the line of that `await`, and next its variables. So the
-//! first line that the drop code reaches names the `await`. Drop code that runs within it belongs
-//! to an awaited future if it is called from that line, and otherwise to one in a variable.
+//! The drop code of an `async` block first reads the block's state. If the block is suspended, the
+//! code drops the awaited future first, and the block's variables after it. Debug information puts
+//! the first of those drops on the line of the `await`, so the first line that the drop code
+//! reaches identifies the `await`.
+//!
+//! Nested drop code that is called from that line belongs to an *awaited* future. Any other belongs
+//! to a *held* future, which is one stored in a variable.
 //!
 //! [`drops`](super::drops) records the drop code. An optimized build inlines most of it, so this
 //! needs an unoptimized package with line tables.
@@ -21,7 +24,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
-/// The most instructions with which drop code chooses its state and begins to drop.
+/// The maximum number of instructions recorded for one call of drop code, within which it must read
+/// its block's state and begin to drop.
 pub(super) const MAX_STEPS: usize = 48;
 
 /// One call of the drop code of a closure or an `async` block.
@@ -30,13 +34,14 @@ pub(super) struct Hit {
     pub(super) machine: Id,
     pub(super) thread: ThreadId,
     pub(super) at: u64,
-    /// The address at which that code starts, and the one after its end.
+    /// The address of the drop code's first byte. `code_end` is the address after its last.
     pub(super) code_start: usize,
     pub(super) code_end: usize,
     pub(super) stack: Stack,
-    /// The offsets of its instructions up to its first call or its return, padded with zeros.
+    /// The offsets from `code_start` of the instructions that ran before the drop code's first call
+    /// or its return, padded with zeros.
     pub(super) steps: [u32; MAX_STEPS],
-    /// The first byte that they have loaded, which for an `async` block is its state.
+    /// The first byte that those instructions loaded, which for an `async` block is its state.
     pub(super) state: u8,
 }
 
@@ -67,15 +72,16 @@ type Chain = Vec<String>;
 /// A future that was dropped while it waited in the user's code.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DroppedFuture {
-    /// The machine that has dropped it.
+    /// The machine that dropped the future.
     pub machine: Id,
     /// Nanoseconds since the simulation started.
     pub at: u64,
-    /// The chains at which it waited. A `select!` or a `join!` can have several.
+    /// The `await`s at which the future waited, each followed by those of its callers. A `select!`
+    /// or a `join!` can have several.
     pub awaits: Vec<Chain>,
-    /// The chains of the unfinished futures that it had in variables.
+    /// The `await`s of the unfinished futures in its variables, in the form of `awaits`.
     pub held: Vec<Chain>,
-    /// The place that has dropped it, unless that is in a library.
+    /// The innermost line of the user's code that led to the drop, or `None` if the stack has none.
     pub dropper: Option<String>,
 }
 
@@ -126,9 +132,9 @@ impl Hit {
     }
 }
 
-/// A hit, and the indices of those within it.
+/// A hit, with the indices of the hits that its drop code caused.
 struct Node {
-    /// Its `await`, if it is a suspended `async` block of the user's.
+    /// The `await`, or `None` unless the hit drops a suspended `async` block of the user's code.
     place: Option<Line>,
     /// The hits of the futures that it was awaiting.
     awaited: Vec<usize>,
@@ -136,7 +142,7 @@ struct Node {
     held: Vec<usize>,
 }
 
-/// The hits, each within the one whose drop code has caused it.
+/// The hits as trees, in which a hit's parent is the hit whose drop code caused it.
 struct Forest<'a> {
     places: Places<'a>,
     nodes: Vec<Node>,

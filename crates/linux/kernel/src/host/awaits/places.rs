@@ -16,9 +16,10 @@ use crate::sources::is_user_source;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// The lower states of an `async` block are: not begun, finished, and panicked.
+/// The first state in which an `async` block is suspended at an `await`. States 0 to 2 mean not
+/// started, finished and panicked.
 const FIRST_SUSPENDED_STATE: u8 = 3;
-/// The most lines of a `select!` in which a branch is looked for.
+/// The maximum number of lines of a `select!` that are searched for a branch.
 const MAX_SELECT_LINES: usize = 60;
 
 /// A line of a source file.
@@ -28,21 +29,21 @@ pub(super) struct Line {
     number: u32,
 }
 
-/// A closure or an `async` block of the user's.
+/// The place where a closure or an `async` block of the user's code is defined.
 struct Home {
     file: PathBuf,
-    /// The name of the function that has it.
+    /// The name of the enclosing function.
     function: String,
 }
 
 /// Looks up lines, and caches the results, because reading debug information is slow.
 pub(super) struct Places<'a> {
     package: &'a Path,
-    /// By the start of their drop code.
+    /// The home of each block, keyed by the start address of its drop code.
     homes: BTreeMap<usize, Home>,
     /// The lines at each return address, innermost first. All but the last are inlined.
     lines: BTreeMap<usize, Vec<Line>>,
-    /// By the start of a block's drop code, and its state.
+    /// The results of `await_of`, keyed by the start address of a block's drop code and its state.
     awaits: BTreeMap<(usize, u8), Option<Line>>,
     texts: BTreeMap<PathBuf, String>,
 }
@@ -93,8 +94,8 @@ impl<'a> Places<'a> {
             return Some(line);
         }
 
-        // A line in the file of `drop_in_place` that is not that function's own has the user's line
-        // number with the wrong file.
+        // rustc may pair the user's line number with the file of `drop_in_place`. Such a location
+        // has the file of the drop code's entry but another line, and gets the home's file instead.
         let entry = self.outermost(hit.code_start + 1)?;
         let Home { file, .. } = self.homes.get(&hit.code_start)?;
         (line.file == entry.file && line != entry).then(|| Line { file: file.clone(), ..line })
@@ -128,7 +129,8 @@ impl<'a> Places<'a> {
         let addresses = offsets.map(|offset| hit.code_start + *offset as usize + 1);
         let lines = Vec::from_iter(addresses.filter_map(|address| self.in_drop_code(hit, address)));
 
-        // A macro such as `select!` hides its awaits, and has its own line only here.
+        // Accept the last line reached if it has an `await` or a macro. A macro such as `select!`
+        // hides its awaits, and only the executed lines show where the user invoked it.
         if let Some(last) = lines.last() {
             let text = self.text_from(last).next().unwrap_or_default();
             if text.contains("await") || text.contains('!') {
@@ -136,8 +138,9 @@ impl<'a> Places<'a> {
             }
         }
 
-        // If the awaited future needs no drop, the code goes straight to the end of a scope.
-        // Without even a line for its start, there is no debug information to read.
+        // If the awaited future needs no drop, the code goes straight to the end of a scope, so the
+        // `await` must come from the block's type. Give up if not even the start of the drop code
+        // has a line, because there is then no debug information to read.
         self.outermost(hit.code_start + 1)?;
         let declared =
             suspension(hit.code_start, hit.state).map(|(file, number)| Line { file, number });
@@ -162,7 +165,8 @@ impl<'a> Places<'a> {
     }
 }
 
-/// If some lines begin with a `select!`, returns the index of its branch that has this call.
+/// Returns the index of the line with the `select!` branch whose future contains `call`. Returns
+/// `None` if there is no such branch, or if the first line has no `select!`.
 fn branch_offset<'a>(lines: impl Iterator<Item = &'a str>, call: &str) -> Option<usize> {
     let mut lines = lines.take(MAX_SELECT_LINES).peekable();
     if !lines.peek()?.contains("select!") {
@@ -195,7 +199,7 @@ fn find_polls(starts: &BTreeSet<usize>) -> BTreeMap<usize, Poll> {
         }
     });
 
-    // Demangling is slow, so only symbols that mention one of those crates are tried.
+    // Demangling is slow, so only symbols that mention the crate of one of the blocks are tried.
     let crate_of =
         |name: &String| Some(name.trim_start_matches('<').split_once("::")?.0.to_owned());
     let crates = BTreeSet::from_iter(names.values().filter_map(crate_of));

@@ -1,9 +1,11 @@
 //! Records which futures are dropped, with a breakpoint at the drop code of each closure and
-//! `async` block. [`awaits`](super::awaits) explains the records.
+//! `async` block. *Drop code* is the function `drop_in_place` that rustc generates, and a *hit* is
+//! the record of one call of it. [`awaits`](super::awaits) interprets the hits.
 //!
 //! At a breakpoint, a thread saves its stack, and is single-stepped until it leaves that function.
 //! That allocates nothing and takes no virtual time, so the run stays the same. But a thread that
-//! is stepped for a preemption would see the breakpoints, so those two must not be combined.
+//! is stepped for a preemption would see the breakpoints, so recording drops must not be combined
+//! with preemption between instructions.
 
 use super::awaits::{Hit, MAX_STEPS, Unwatched};
 use super::stacks::{self, MAX_FRAMES};
@@ -20,9 +22,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// The instruction `int3`.
 const BREAKPOINT: u8 = 0xcc;
 const PAGE: usize = 4096;
-/// The tables are statics, so that recording allocates nothing. Further functions are not watched.
+/// The maximum number of watched functions. Any further ones are ignored. The limit is fixed
+/// because the tables are statics, so that recording allocates nothing.
 const MAX_FUNCTIONS: usize = 16_384;
-/// Each hit takes about 0.2 ms. Later drops are not recorded.
+/// The maximum number of hits, each of which takes about 0.2 ms. Later drops are not recorded.
 const MAX_HITS: usize = 16_384;
 
 /// The crates whose futures only wrap those of a service, and the simulated kernel's own.
@@ -40,7 +43,7 @@ struct Function {
 
 /// The watched functions and their hits. It starts as zeros, so unused pages cost nothing.
 struct Recording {
-    /// In the order of their addresses.
+    /// The watched functions, sorted by address.
     functions: [Function; MAX_FUNCTIONS],
     function_count: usize,
     hits: [Hit; MAX_HITS],
@@ -160,7 +163,8 @@ impl Recording {
 
 /// Returns whether a mangled name is that of `drop_in_place` for a closure or an `async` block.
 fn drops_a_closure(mangled: &[u8]) -> bool {
-    // Demangling is slow, and the older of Rust's two schemes spells the word out.
+    // Demangling is slow, so filter on the mangled name first. Legacy mangling contains the word
+    // `closure`, but v0 mangling (`_R`) does not.
     let is_candidate = contains(mangled, b"4core3ptr")
         && (mangled.starts_with(b"_R") || contains(mangled, b"closure"));
     let mut name = Name { bytes: [0; MAX_NAME], len: 0 };
@@ -194,7 +198,8 @@ impl fmt::Write for Name {
     }
 }
 
-/// Handles a breakpoint. Returns whether the thread is now stepped, or `None` if it is not ours.
+/// Handles a breakpoint. Returns whether the thread must now be single-stepped, or `None` if this
+/// module did not set the breakpoint.
 pub(super) fn on_breakpoint(inside: Option<&InKernel>, context: &mut ucontext_t) -> Option<bool> {
     let recording = &mut *recording();
     // The trap comes after the breakpoint's one byte.
@@ -224,12 +229,13 @@ pub(super) fn on_breakpoint(inside: Option<&InKernel>, context: &mut ucontext_t)
     Some(true)
 }
 
-/// Handles a step. Returns whether the stepping goes on, or `None` if it follows no breakpoint.
+/// Handles a single step. Returns whether stepping continues, or `None` if the thread is not being
+/// stepped through drop code.
 pub(super) fn on_step(context: &ucontext_t) -> Option<bool> {
     let mut followed = FOLLOWED.take()?;
     let recording = &mut *recording();
     let Hit { code_start: start, code_end: end, .. } = recording.hits[followed.hit];
-    // The first instruction has run, so its breakpoint can return.
+    // The first instruction has run, so its breakpoint can be set again.
     if followed.steps == 0 {
         recording.starting_at(start)?.write(BREAKPOINT);
     }

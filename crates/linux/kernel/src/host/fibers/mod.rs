@@ -9,9 +9,9 @@
 //! User Dispatch traps them, although the thread is inside the simulated kernel. So `clone` only
 //! prepares a stack, and `exit` only switches.
 //!
-//! Fibers and real threads allocate alike and make the same simulated calls, so they run a case in
-//! the same way. Real threads remain for debuggers, which list no fibers, and for hosts that lack
-//! dispatch or the instruction `wrfsbase`.
+//! Fibers and real threads make the same allocations and make the same simulated calls, so they run
+//! a case in the same way. Real threads remain for debuggers, which list no fibers, and for hosts
+//! that lack dispatch or the instruction `wrfsbase`.
 
 use crate::id::ThreadId;
 use crate::os::raw;
@@ -26,30 +26,32 @@ use std::sync::{Mutex, PoisonError};
 const FIRST_ID: usize = 1 << 23;
 /// The bit of `AT_HWCAP2` with which Linux allows `wrfsbase`.
 const HWCAP2_FSGSBASE: u64 = 1 << 1;
-/// The values of a selector with which calls reach the real kernel, and with which they trap.
+/// The value of `SELECTOR` with which system calls reach the real kernel. `TRAP` makes them trap.
 const ALLOW: u8 = 0;
 const TRAP: u8 = 1;
 
 static ARE_ON: AtomicBool = AtomicBool::new(false);
-/// The carrier's selector of Syscall User Dispatch. It equals the running fiber's own, except that
-/// it is `TRAP` while glibc's calls are intercepted.
+/// The carrier's *selector*: the byte that Syscall User Dispatch reads to decide whether a call
+/// traps. It equals the running fiber's own selector, except that it is `TRAP` while glibc's calls
+/// are intercepted.
 static SELECTOR: AtomicU8 = AtomicU8::new(ALLOW);
 /// What glibc is doing, while its calls are intercepted.
 static INTERCEPTED: Mutex<Option<Intercepted>> = Mutex::new(None);
-/// While a fiber is being [visited](Fiber::visit): the address of the `Visit`.
+/// The address of the pending [`Visit`], or 0 if no fiber is being [visited](Fiber::visit).
 static VISIT: AtomicUsize = AtomicUsize::new(0);
 
 #[derive(Clone, Copy)]
 enum Intercepted {
-    /// It creates the fiber with this id.
+    /// glibc is creating the fiber with this id.
     Create(usize),
-    /// It has done so.
+    /// glibc has called `clone`, which prepared this fiber.
     Created(Fiber),
-    /// It ends the fiber `own`. The other one runs next.
+    /// glibc is ending the fiber `own`. The fiber `next` runs afterwards.
     Exit { own: Fiber, next: Fiber },
 }
 
-/// A thread without a real one.
+/// The handle of a fiber. Each suspension updates the fiber's *entry*, which is the copy of this
+/// handle in the simulation's list of threads.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Fiber {
     /// The address of its `Frame`, while it is suspended.
@@ -206,7 +208,7 @@ unsafe extern "C" fn swap(own: *mut usize, next: usize) {
 }
 
 /// Returns from `clone` in a new fiber, to the address on top of its stack. The calls of glibc's
-/// `start_thread` are intercepted, until the start routine ends that.
+/// `start_thread` are intercepted, until the thread's start routine turns interception off.
 // SAFETY: this is never called. `swap` returns to it, on a stack that `clone` has prepared.
 #[unsafe(naked)]
 unsafe extern "C" fn begin() {
@@ -246,7 +248,7 @@ pub(super) unsafe fn intercept(context: &ucontext_t, number: i64, arguments: [us
         (libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler, _) => 0,
         // This would discard the unused part of the stack, on which the handler is running.
         (libc::SYS_madvise, Some(Intercepted::Exit { .. })) => 0,
-        // SAFETY: the caller vouches for the call, and it is about no thread.
+        // SAFETY: the caller vouches for the call, which does not refer to a thread.
         _ => unsafe { raw::syscall(number, arguments) },
     };
 

@@ -30,7 +30,7 @@ const MAX_IDLE_HITS: u32 = 30_000;
 
 /// The executable's code, unless the host allows no breakpoints in it.
 static CODE: OnceLock<Option<Mutex<Code>>> = OnceLock::new();
-/// What handled `SIGILL` before.
+/// The action for `SIGILL` from before `on_invalid` was installed.
 static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
 static IS_ARMED: AtomicBool = AtomicBool::new(false);
 static IDLE_HITS: AtomicU32 = AtomicU32::new(0);
@@ -96,7 +96,8 @@ pub(in crate::host) fn disarm() {
     }
 }
 
-/// Takes from the budget of each machine, and removes the breakpoints if none has any left.
+/// Deducts `cost` from each machine's budget, and removes the breakpoints once all budgets are
+/// spent.
 fn charge(simulation: &mut Locked, cost: u32) {
     let mut is_needed = false;
     for machine in &mut simulation.kernel.machines {
@@ -151,7 +152,7 @@ unsafe extern "C" fn on_invalid(_: c_int, _: *mut siginfo_t, context: *mut c_voi
             let next = before_site(inside.lock(), context);
             jump(context, next.unwrap_or(stub));
         }
-        // It has run the instruction of a site after which it must stop.
+        // The thread has run a site's instruction, and must now be preempted.
         (None, Some(Pending { trap, next, preemption })) if trap == address => {
             jump(context, next as usize);
             let mut simulation = inside.lock();
@@ -170,7 +171,8 @@ fn jump(context: &mut ucontext_t, address: usize) {
     context.uc_mcontext.gregs[REG_RIP as usize] = address as i64;
 }
 
-/// Gives an invalid instruction of the code under test its usual effect, when it runs again.
+/// Restores the previous action for `SIGILL`. An invalid instruction of the code under test then
+/// has its usual effect when the thread executes it again.
 fn pass_on() {
     let previous = PREVIOUS.get().map_or(std::ptr::null(), std::ptr::from_ref);
     let _inside = InKernel::enter();
@@ -178,8 +180,9 @@ fn pass_on() {
     unsafe { libc::sigaction(libc::SIGILL, previous, std::ptr::null_mut()) };
 }
 
-/// Preempts this thread before its site, if that is due. Returns the stub through which it must go
-/// on, unless that is the site's usual one.
+/// Preempts this thread before its site, if that is due. Returns the address of a special stub if
+/// the thread must also stop after the instruction, or `None` if it continues through the site's
+/// usual stub.
 fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
     // A check for spinning begins at a moment of real time, so it must never outlast a hit.
     spins::forget();
@@ -196,7 +199,8 @@ fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
     drop(code);
 
     // A traced run has more idle hits, in the harness's code. If those cost budget, tracing would
-    // change the run. So they are free, until there are so many that all budgets are ended.
+    // change the run. So idle hits are free up to `MAX_IDLE_HITS`, after which they exhaust every
+    // budget.
     if hit.is_none() {
         let is_too_slow = IDLE_HITS.fetch_add(1, Relaxed) >= MAX_IDLE_HITS;
         charge(&mut simulation, if is_too_slow { u32::MAX } else { 0 });

@@ -35,7 +35,8 @@ use std::sync::OnceLock;
 use world::parts::Instruction;
 
 const TRAP_FLAG: i64 = 1 << 8;
-/// A longer visit to a library, such as a large `memcpy` or a panic's unwinding, ends the stretch.
+/// The number of consecutive instructions outside the executable after which a stretch is no longer
+/// stepped, as in a large `memcpy` or a panic's unwinding.
 const LONGEST_VISIT: u32 = 1500;
 
 /// The addresses of the executable's code, or `None` if this process cannot be stepped.
@@ -44,9 +45,10 @@ static OWN_CODE: OnceLock<Option<Range<u64>>> = OnceLock::new();
 /// Whether a thread is single-stepped through its stretch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
-    /// It runs at full speed.
+    /// The thread runs at full speed.
     Free,
-    /// It was stepped until it entered the kernel. The stretch goes on if the call is not counted.
+    /// The thread was stepped until it entered the simulated kernel. The stretch continues if the
+    /// call is not counted: see [`plan`].
     Suspended,
     /// Each of its instructions raises `SIGTRAP`.
     Stepped,
@@ -147,8 +149,9 @@ fn is_own_code(address: u64) -> bool {
     OWN_CODE.get().and_then(Option::as_ref).is_some_and(|code| code.contains(&address))
 }
 
-/// Decides whether this thread is stepped after its current call. A call that is not counted, such
-/// as one of a logger, is part of the stretch around it.
+/// Decides whether this thread is stepped after its current call. A call is *counted* if it takes
+/// virtual time and may be preempted. Any other call, such as a logger's, is part of the stretch
+/// around it.
 pub(super) fn plan(simulation: &mut Locked, is_counted: bool) {
     spins::forget();
     if is_counted {
@@ -195,7 +198,8 @@ pub(super) fn enter_trap() {
     MODE.set(if MODE.get() == Mode::Stepped { Mode::Suspended } else { Mode::Free });
 }
 
-/// Like [`resume`], for a thread that returns from a signal's handler.
+/// Begins the planned stepping, as [`resume`] does, for a thread that returns from a signal's
+/// handler.
 pub(super) fn leave_trap(context: &mut ucontext_t) {
     set_trap_flag(context, MODE.get() == Mode::Stepped);
 }
@@ -314,7 +318,7 @@ fn hasten_string(context: &mut ucontext_t) {
 }
 
 /// Lets others run, once this thread has been preempted between two instructions. `logged` is the
-/// length of the log before that.
+/// length of the log before the preemption.
 fn give_way(simulation: Locked, logged: usize) -> Locked {
     call_sites::remember(&simulation.kernel, logged);
     call_sites::remember_stop(&simulation.kernel);

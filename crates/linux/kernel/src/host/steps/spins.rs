@@ -16,7 +16,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The real time between two interrupts. A check can take up to half of that.
+/// The real time between two interrupts. A check can take up to half of this interval.
 pub(in crate::host) const SPIN_CHECK_INTERVAL: Duration = Duration::from_millis(40);
 /// The virtual time for which a spinning thread sleeps, in nanoseconds.
 const SLEEP: u64 = 1_000_000;
@@ -66,7 +66,8 @@ pub(super) fn forget() {
     IS_CHECKED.set(false);
 }
 
-/// Begins a check, unless the thread is in the kernel or in a stretch, which has a limit.
+/// Begins a check, unless the thread is in the simulated kernel, is already being checked, or is
+/// being stepped through a stretch, whose length is limited anyway.
 ///
 /// # Safety
 /// Only the real kernel may call it.

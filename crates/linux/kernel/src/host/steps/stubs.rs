@@ -1,10 +1,13 @@
-//! The breakpoints in this process's executable, and the way around each.
+//! Sets the breakpoints in this process's executable, and builds the stubs that bypass them.
+//!
+//! A *site* is an atomic instruction whose first byte a breakpoint replaces.
 //!
 //! The harness and the threads outside the simulation run the same code, so a site's first byte
-//! can never be put back for a moment. Instead each site has a *stub*: a copy of its instruction,
-//! followed by a jump to the next.
+//! cannot be restored temporarily to step over it. Instead each site has a *stub*: a copy of its
+//! instruction, followed by a jump to the instruction after the site.
 //!
-//! A breakpoint is an invalid instruction, and no `int3`, so that a debugger can pass it on.
+//! A breakpoint is an invalid instruction, rather than `int3`, so that a debugger can pass its
+//! signal on to the process.
 
 use crate::os::code::Site;
 use crate::os::raw;
@@ -18,11 +21,11 @@ const JUMP_LEN: usize = 5;
 
 const PAGE: usize = 4096;
 const MAX_SITES: usize = 65_536;
-/// It holds an instruction of up to 15 bytes, and a jump.
+/// The code of one stub: an instruction of up to 15 bytes, and a jump.
 type Stub = [u8; 32];
 
 /// The stubs and their sites. They are a static, so that they lie within 2 GiB of the code and its
-/// data, as the distances in instructions must.
+/// data, as 32-bit displacements require.
 #[repr(C, align(4096))]
 struct Table {
     stubs: [Stub; MAX_SITES],
@@ -34,7 +37,8 @@ struct Table {
     len: usize,
 }
 
-/// Any atomic might be a site, so the handler cannot use one to get at the table.
+/// A wrapper that shares the table without synchronization. Any atomic instruction might be a site,
+/// so the signal handler cannot use one to reach the table.
 struct Shared(UnsafeCell<Table>);
 
 // SAFETY: only `fill` and `stop_after` write to it, and their contracts exclude races.
@@ -84,7 +88,8 @@ fn allow_all(Range { start, end }: Range<usize>) -> bool {
     unsafe { raw::syscall(libc::SYS_mprotect, [start, end - start, access, 0, 0, 0]) == 0 }
 }
 
-/// Writes an instruction that does at the stub's address what a site does. Returns its length.
+/// Copies a site's instruction into `stub`, and adjusts any `rip`-relative displacement to the new
+/// address. Returns the instruction's length.
 fn copy_instruction(site: &Site, stub: &mut Stub) -> usize {
     let moved_by = (site.address as usize).wrapping_sub(stub.as_ptr().addr());
     stub[..site.code().len()].copy_from_slice(site.code());

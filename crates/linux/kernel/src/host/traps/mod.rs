@@ -108,7 +108,8 @@ fn install_handlers() -> Installed {
 }
 
 /// Enables traps on this thread. New threads do not inherit Syscall User Dispatch, but they do
-/// inherit the seccomp filter, so only a thread whose creator has none `is_first`.
+/// inherit the seccomp filter, so `is_first` must be `true` only for a thread whose creator has no
+/// filter.
 pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
     use_signal_stack();
     let Some(installed) = INSTALLED.get() else { return Ok(()) };
@@ -141,8 +142,8 @@ pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
     if result < 0 { Err(io::Error::from_raw_os_error(-result as i32)) } else { Ok(()) }
 }
 
-/// Gives this thread a stack for `SIGSEGV`, on which std can report that the usual one is full.
-/// Those that the code under test installs are only simulated.
+/// Gives this thread a stack for `SIGSEGV`, on which std can report a stack overflow. The alternate
+/// stacks that the code under test installs are only simulated.
 fn use_signal_stack() {
     static STACK: [AtomicU8; SIGNAL_STACK_LEN] = [const { AtomicU8::new(0) }; SIGNAL_STACK_LEN];
     let stack = [STACK.as_ptr() as usize, 0, SIGNAL_STACK_LEN];
@@ -163,8 +164,8 @@ unsafe extern "C" fn on_syscall(_: c_int, info: *mut siginfo_t, context: *mut c_
     // SAFETY: the context is valid during the handler, and the original `info` is not read again.
     let context = unsafe { &mut *context.cast::<ucontext_t>() };
 
-    // This is `None` if the thread's calls are real at the moment. Only seccomp traps those, and a
-    // fiber while it starts or ends.
+    // This is `None` if the thread's calls are real at the moment. Real calls trap only under
+    // seccomp, or while a fiber starts or ends.
     let inside = InKernel::enter();
     if info.si_code != SYS_USER_DISPATCH && !seccomp::has_raised(&info) {
         // Another seccomp filter has refused a call, which is fatal by default.
@@ -201,7 +202,7 @@ unsafe extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, context: *mut
 
     // Inside the kernel, only the dynamic linker's statistics read the counter.
     let ticks = || inside.as_ref().map_or(0, |inside| inside.lock().kernel.read_tsc(current()));
-    // SAFETY: with this code, the instruction was either fetched, or follows a system call.
+    // SAFETY: with `SI_KERNEL`, the instruction was either fetched, or follows a system call.
     if code == libc::SI_KERNEL && unsafe { cpu::emulate_counter(state, ticks) } {
         return;
     }

@@ -17,7 +17,7 @@ use std::mem::offset_of;
 
 /// The `si_code` of a call that a filter has trapped.
 const SYS_SECCOMP: i32 = 1;
-/// The `si_errno` that tells our filter from others.
+/// The `si_errno` that distinguishes our filter's traps from those of other filters.
 const TAG: u32 = 0x7472;
 /// The sixth argument with which `clone` passes the filter. Linux reads only five.
 const APPROVED: u32 = 0x7472_6962;

@@ -23,9 +23,10 @@ impl Kernel {
         self.net.connections.count()
     }
 
-    /// Returns the abandoned ones among the first `limit` connections of the simulation.
+    /// Returns the abandoned connections among the first `limit` that the simulation has opened.
     pub(crate) fn abandoned_connections(&self, limit: usize) -> Vec<Abandoned> {
-        // For each connection, the ends that a process still has: the accepting one, and the other.
+        // For each connection, the ends that are still open in a process: first the accepting end,
+        // then the connecting end.
         let mut open: BTreeMap<usize, [Option<&Tcp>; 2]> = BTreeMap::new();
         for socket in self.net.tcp.iter().filter(|socket| socket.common.file.is_some()) {
             if let Some(flow) = socket.flow.filter(|flow| flow.number < limit) {

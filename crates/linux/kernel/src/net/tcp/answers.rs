@@ -1,9 +1,9 @@
 //! Answers an HTTP request with an error, as a proxy between a connection's ends does.
 //!
 //! This is one of the ways in which `breaks` ends a connection: the server sees it close, and the
-//! caller reads a status first. The proxy takes all that the caller still sends, because a reset
-//! would hide that status. An error may *repeat* for the caller's next attempts, to outlast the
-//! retries of its library.
+//! caller reads a status first. The proxy acknowledges and discards whatever the caller still
+//! sends, because a reset would hide that status. An error may *repeat* for the caller's next
+//! attempts, to outlast the retries of its library.
 //!
 //! An error can replace a request or a reply only at the send that *opens* it. That is the first
 //! send of the message on which its receiver could act.
@@ -20,12 +20,13 @@ use wire::http::{Conversation, Transport};
 use world::parts::{Breakage, ErrorStatus, Phase};
 
 const SECOND: u64 = 1_000_000_000;
-/// How long after an attempt the next one is expected, besides the time that all have taken so far.
-/// A backoff that doubles stays within that.
+/// The margin for a retry, in nanoseconds. After an attempt, the error waits for the next one for
+/// this long, plus the time since the first error. That covers a backoff that doubles.
 const RETRY_GAP: u64 = 10 * SECOND;
 /// How long an error repeats, at most.
 const LONGEST_REPEAT: u64 = 60 * SECOND;
-/// The shift of an error's bytes in the log, which keeps them from matching a send of the server.
+/// The amount added to the logged stream offsets of an injected error, so that the caller's read of
+/// it is not matched with a send of the server.
 const FORGED_OFFSET: u64 = 1 << 48;
 
 /// Two machines that have had a connection which may carry HTTP.
@@ -33,13 +34,13 @@ const FORGED_OFFSET: u64 = 1 << 48;
 pub struct HttpLink {
     /// The machine that has connected.
     pub caller: Id,
-    /// The other one.
+    /// The machine that has accepted the connection.
     pub server: Id,
-    /// What the connection has used.
+    /// The protocol that was detected on the connection.
     pub transport: Transport,
 }
 
-/// An error that the next attempts at a request get too.
+/// An injected error that also answers the retries of a request.
 struct Repeat {
     /// The fault, with the number of attempts that are left as its `repeats`.
     fault: ConnectionFault,
@@ -48,11 +49,11 @@ struct Repeat {
     /// The method and the target of the request.
     title: String,
     began_at: u64,
-    /// When the caller is taken to have given up.
+    /// The time after which the caller is assumed to have stopped retrying.
     ends_at: u64,
 }
 
-/// The error on one connection.
+/// An HTTP error that was injected on one connection.
 #[derive(Clone, Copy)]
 pub struct Answer {
     /// Its status.
@@ -62,7 +63,8 @@ pub struct Answer {
     is_sent: bool,
 }
 
-/// The HTTP of all connections between two machines. The maps' keys are connections' numbers.
+/// The HTTP state of all connections between different machines. The maps are keyed by connection
+/// number.
 #[derive(Default)]
 pub(super) struct Http {
     conversations: BTreeMap<usize, Conversation>,
@@ -147,7 +149,8 @@ impl Kernel {
         }
     }
 
-    /// Takes the repeat of an error that is due for the request which a socket has just opened.
+    /// Returns the fault to apply if the request that a socket has just opened is a retry of one
+    /// whose error repeats. Each such retry uses up one repeat.
     pub(super) fn take_repeat(&mut self, id: usize) -> Option<ConnectionFault> {
         let socket = &self.net.tcp[id];
         let flow = socket.flow.filter(|flow| flow.initiator)?;
@@ -163,7 +166,8 @@ impl Kernel {
         let index = http.repeats.iter().position(is_due)?;
         let repeat = &mut http.repeats[index];
 
-        // The next attempt may take as long as all before it.
+        // With exponential backoff, the wait for the next attempt may be as long as all earlier
+        // waits together.
         let so_far = self.now - repeat.began_at;
         repeat.ends_at = repeat.began_at + (2 * so_far + RETRY_GAP).min(LONGEST_REPEAT);
 
@@ -213,8 +217,8 @@ impl Kernel {
         self.send_answer_if_due(calling);
     }
 
-    /// Sends the error of a caller's connection, if it has one, once its whole request is there.
-    /// Many clients read nothing before that.
+    /// Sends the pending error of a caller's connection, once the caller has sent its whole request
+    /// or shut down its sending side. Many clients read nothing until they have finished sending.
     pub(super) fn send_answer_if_due(&mut self, id: usize) {
         let socket = &self.net.tcp[id];
         let Some(flow @ Flow { initiator: true, peer: Some(server), .. }) = socket.flow else {

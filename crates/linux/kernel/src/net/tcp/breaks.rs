@@ -92,7 +92,8 @@ impl Kernel {
 
         if fault.phase == Phase::Open {
             let mut open = self.open_connections(|one, other| fault.applies_to(one, other));
-            // An `nth` of 0 selects all of them. Any other wraps around, so that it finds one.
+            // An `nth` of 0 selects all open connections. Any other value selects one, counting
+            // from 1 and wrapping around: with two connections, 3 selects the first.
             if fault.nth > 0 && !open.is_empty() {
                 open = vec![open[(fault.nth as usize - 1) % open.len()]];
             }
@@ -214,13 +215,15 @@ impl Kernel {
         }
     }
 
-    /// Breaks a connection at a send of `len` bytes, of which a reply's start may still arrive.
+    /// Breaks a connection at a send of `len` bytes. A request is lost entirely, but the first
+    /// bytes of a reply may still arrive.
     fn break_at_send(&mut self, id: usize, fault: &ConnectionFault, len: usize) {
         if self.net.tcp[id].flow.is_some_and(|flow| flow.initiator) {
             return self.break_connection(id, fault, " before a request arrives");
         }
         let bytes = if let Phase::Reply { bytes } = fault.phase { bytes } else { 0 };
-        // Only bytes that would leave at once can be the last to arrive.
+        // Part of the reply gets through only if it can be sent immediately: no earlier bytes are
+        // waiting, and it fits into the peer's window.
         let socket = &mut self.net.tcp[id];
         let room = socket.sender.window_end.saturating_sub(socket.sender.next) as usize;
         let kept = if socket.unsent() == len { (bytes as usize % len).min(room) } else { 0 };
@@ -236,8 +239,8 @@ impl Kernel {
         self.break_connection(id, fault, &format!(" after {kept} of a reply's {len} bytes"));
     }
 
-    /// Tells both ends of a connection that it has broken, unless it goes silent, and logs that.
-    /// `when` is the end of the logged text.
+    /// Breaks a connection, and logs the fault with `when` appended to the text. Both ends get a
+    /// reset or a FIN, except with `Breakage::Silence`.
     fn break_connection(&mut self, id: usize, fault: &ConnectionFault, when: &str) {
         let what = match fault.breakage {
             Breakage::Reset => "is reset",

@@ -8,13 +8,14 @@ use crate::state::Kernel;
 
 /// The default size of the send and receive buffers.
 const BUFFER: usize = 128 << 10;
-/// Their size on a host with a low `tcp_wmem` and `tcp_rmem`, or with little free memory.
+/// The size of both buffers on a host with a low `tcp_wmem` and `tcp_rmem`, or with little free
+/// memory.
 const SMALL_BUFFER: usize = 8 << 10;
 /// The size to which Linux tunes the send buffer of a loopback connection.
 const LOOPBACK_SEND_BUFFER: usize = 2560 << 10;
 
 impl Tcp {
-    /// Returns the size of the buffers between two machines, unless the program sets one.
+    /// Returns the buffer size for a connection between two machines, if the program sets none.
     fn default_buffer(&self) -> usize {
         if self.small_buffers.is_some() { SMALL_BUFFER } else { BUFFER }
     }
@@ -36,7 +37,7 @@ impl Tcp {
 }
 
 impl Kernel {
-    /// Returns the fault that gives a new connection of a machine small buffers.
+    /// Returns the id of the fault that gives a new connection of a machine small buffers.
     pub(super) fn small_buffers(&self, here: Id, peer: Option<Id>) -> Option<u32> {
         self.machines[here.0].small_buffers.filter(|_| peer != Some(here) && !self.net.is_healed)
     }
@@ -63,7 +64,8 @@ impl Kernel {
         }
     }
 
-    /// Logs only the first time for each socket, because a long transfer has very many.
+    /// Logs a full buffer, but only once for each socket, because a long transfer fills it many
+    /// times.
     fn note_full_buffer(&mut self, id: usize, fault: u32, text: String) {
         let socket = &mut self.net.tcp[id];
         if !std::mem::replace(&mut socket.has_filled_buffer, true) {

@@ -36,7 +36,7 @@ impl Kernel {
     fn tcp_take_port(&mut self, id: usize, mut binding: Binding) -> Result<(), Errno> {
         let machine = self.net.tcp[id].common.machine;
         let port = match binding.address.port() {
-            // No holder may share the port, so it is a free one.
+            // Pick a port that no other socket holds.
             0 => self.net.tcp_ports.ephemeral(machine, |_holder| false),
             _ if self.tcp_conflicts(id, &binding) => None,
             port => Some(port),

@@ -1,4 +1,4 @@
-//! What TCP does when a segment arrives.
+//! Handles incoming TCP segments.
 //!
 //! The transitions are those of RFC 9293, section 3.10.7, with the errors that Linux reports. A
 //! connection's number stands in for its initial sequence numbers, so a segment belongs to a socket
@@ -120,7 +120,7 @@ impl Kernel {
                 if !self.enqueue_connection(id) {
                     return;
                 }
-                // These describe only a listener.
+                // These inherited options apply only to a listener.
                 let options = &mut self.net.tcp[id].common.options;
                 options.reset(Opt::TCP_DEFER_ACCEPT);
                 options.reset(Opt::TCP_FASTOPEN);
@@ -137,7 +137,7 @@ impl Kernel {
 
         let is_broken = self.is_broken(&segment);
         match segment.content {
-            // Nothing will fill the gap before the end of a broken connection.
+            // Data before this segment is missing, and a broken connection never retransmits it.
             Content::Data { sequence, .. }
                 if is_broken && sequence > self.net.tcp[id].receiver.next =>
             {

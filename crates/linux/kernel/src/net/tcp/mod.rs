@@ -38,7 +38,8 @@ use std::net::SocketAddr;
 use timers::Timers;
 use world::parts::Breakage;
 
-/// The size of a full segment between machines, and at the start of a loopback connection.
+/// The size of a full segment between machines. `LOOPBACK_SEGMENT` is the size with which a
+/// loopback connection starts.
 const SEGMENT: usize = 1448;
 const LOOPBACK_SEGMENT: usize = 32 << 10;
 /// The bytes of each segment that TCP's timestamp option takes.
@@ -68,7 +69,7 @@ enum Phase {
     Unconnected,
     Connecting,
     Connected,
-    /// It was shut down after a failed attempt, and cannot be used again.
+    /// The socket was shut down after a failed attempt, and cannot be used again.
     Abandoned,
 }
 
@@ -89,7 +90,8 @@ pub(super) struct Tcp {
     backlog: usize,
     /// The listener that created this socket.
     listener: Option<usize>,
-    /// The number of replies that it has yet to send, if it is the name server's.
+    /// The number of DNS replies that the socket has yet to send, or `None` if it does not belong
+    /// to the name server.
     owed_replies: Option<u32>,
     /// The id of the fault that has made its buffers small.
     small_buffers: Option<u32>,
@@ -136,8 +138,8 @@ pub(super) struct Connections {
     sockets: BTreeMap<(Id, SocketAddr, SocketAddr), usize>,
     /// The sockets that listen on each port of each machine.
     listeners: Map<(Id, u16), Vec<usize>>,
-    /// For each connection, the times at which the last segments arrive that its accepting end and
-    /// its connecting end have sent.
+    /// For each connection, the arrival time of the latest segment in each direction: index 0 is
+    /// from the accepting end, and 1 from the connecting end.
     arrivals: Vec<[u64; 2]>,
     /// The connections that a fault has broken.
     broken: Map<usize, Breakage>,

@@ -161,7 +161,7 @@ impl Kernel {
             (Some(Breakage::Answer { .. }), _) if segment.flow.initiator => {
                 self.swallow(from, to, &segment);
             }
-            // Whatever has broken the connection no longer knows it.
+            // The proxy has forgotten the broken connection, so it answers with a reset.
             (Some(Breakage::Reset | Breakage::Close | Breakage::Answer { .. }), _) => {
                 let flow = segment.flow.reversed(from);
                 self.put_on_link(to, from, Segment { flow, content: Content::Reset, ..segment });

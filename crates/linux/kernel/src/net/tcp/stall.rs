@@ -57,7 +57,8 @@ impl Kernel {
         self.record(self.net.tcp[socket].common.machine, Activity::Stall, None, text, &[]);
     }
 
-    /// Keeps a segment of the stalled stream, and returns any other.
+    /// Holds back a segment of the stalled stream and returns `None`. Returns any other segment
+    /// unchanged.
     pub(super) fn pass_unless_stalled(&mut self, segment: Segment) -> Option<Segment> {
         match &mut self.net.connections.stalled {
             Some(stalled) if stalled.stream == segment.flow.outgoing_stream() => {

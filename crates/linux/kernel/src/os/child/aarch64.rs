@@ -13,7 +13,8 @@ pub(crate) const ELF_MACHINE: u16 = libc::EM_AARCH64;
 pub(crate) const PROCESSOR: &str = "arm64";
 
 impl Thread {
-    /// Runs the thread until it traps. The stops of a case from x86-64 are missed.
+    /// Runs the thread until it traps. Any preemptions between instructions, as in a case that was
+    /// saved on x86-64, do not happen.
     pub(super) fn run(&self, context: &mut Context, _: &mut Stretch) -> SysResult<Interruption> {
         self.set_context(context);
         self.order(RESUME, &[])?;
@@ -21,17 +22,18 @@ impl Thread {
         Ok(Interruption::default())
     }
 
-    /// Would execute one instruction.
+    /// Fails as unsupported, because a thread cannot be single-stepped on arm64.
     pub(crate) fn step_once(&self, _: &mut Context) -> SysResult<Option<Trap>> {
         unsupported("a single step on arm64")
     }
 
-    /// Would copy the stack, but only that of x86-64 can be unwound.
+    /// Returns `None`, because only x86-64 stacks can be unwound.
     pub(crate) fn capture(&self, _: &Context) -> Option<Stack> {
         None
     }
 
-    /// Names a register in use that neither a signal frame nor the thread pointer covers.
+    /// Returns `None`, because no register is known here that a snapshot would lose. On x86-64, the
+    /// `GS` base is one.
     pub(super) fn other_thread_register(&self) -> SysResult<Option<&'static str>> {
         Ok(None)
     }

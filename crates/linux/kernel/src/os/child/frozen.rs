@@ -61,7 +61,7 @@ pub(crate) struct MemoryUse {
     pub(crate) bytes: u64,
 }
 
-/// What is needed to copy one process of a program.
+/// The data needed to copy one process of a program.
 struct Process {
     /// Its threads. The first one forks, and starts the others again in the child.
     threads: Vec<SavedThread>,
@@ -160,7 +160,8 @@ impl Frozen {
             // The process will not be a child of our forks, so they need a pidfd to watch it.
             let child = &process.first_thread().process;
             child.adopt(child.id())?;
-            // The program has not asked for our fork, so its advice must not apply to that.
+            // The program's `madvise` settings are meant for its own forks, so they are turned off
+            // for the snapshot's.
             process.advise(|advice| advice.undo)?;
         }
         Ok(())

@@ -23,7 +23,8 @@ fn pending() -> MutexGuard<'static, Option<Launch>> {
     PENDING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Leaves all later processes to a thread that calls [`serve`] after each `alert`.
+/// Makes `spawn` delegate all later launches to another thread. `alert` must cause that thread to
+/// call [`serve`].
 pub(crate) fn delegate(alert: fn()) {
     ALERT.get_or_init(|| alert);
 }
@@ -40,7 +41,8 @@ fn start(command: &mut Command) -> io::Result<i32> {
     Ok(command.spawn()?.id() as i32)
 }
 
-/// Starts a process as this thread's own child would start, and returns its id.
+/// Starts a process, and returns its id. Even if the launch is delegated, the process gets this
+/// thread's CPU affinity.
 pub(super) fn spawn(mut command: Command) -> io::Result<i32> {
     let Some(alert) = ALERT.get() else { return start(&mut command) };
 

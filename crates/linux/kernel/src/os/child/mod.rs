@@ -1,4 +1,5 @@
-//! The real processes in which programs run. Each starts as the loader, and follows our orders.
+//! The real processes in which programs run. Each starts as the *loader*, a small executable that
+//! this crate embeds, and follows our orders.
 //!
 //! An *order* is a request to one thread, such as to make a real system call or to resume the
 //! program. It passes through the thread's *slot* in shared memory, as [`protocol`] describes. A
@@ -154,12 +155,13 @@ pub(crate) struct Thread {
 /// A thread's registers, in the order of `gregset_t`, and the address of its vector registers.
 pub(crate) type Context = [u64; CONTEXT_WORDS];
 
-/// Why a thread has stopped running: a system call (`SIGSYS`), a fault, a spin, or a stop.
+/// The reason why a thread has stopped running: a system call (`SIGSYS`), a fault, a spin, or a
+/// stop.
 pub(crate) struct Trap {
     /// Whether the thread is in a loop that only another thread can end. If so, it has not raised a
     /// signal.
     pub(crate) spins: bool,
-    /// The stop of its [`Stretch`] that it has reached instead.
+    /// The preemption point of its [`Stretch`] at which the thread has stopped, if any.
     pub(crate) stop: Option<Instruction>,
     pub(crate) signal: i32,
     pub(crate) code: i32,
@@ -185,7 +187,7 @@ impl Trap {
     }
 }
 
-/// How a thread's run has ended, if not with a signal.
+/// The reason why a thread's run has ended early. The default value means that the thread trapped.
 #[derive(Default)]
 struct Interruption {
     spins: bool,
@@ -256,7 +258,8 @@ impl Thread {
         self.watched_order(order, words, &mut || {})
     }
 
-    /// Like [`order`](Self::order), and calls `watch` now and then while the thread is busy.
+    /// Gives the thread an [`order`](Self::order), and calls `watch` after each poll interval until
+    /// the thread answers.
     fn watched_order(
         &self,
         order: u32,
@@ -309,9 +312,10 @@ impl Thread {
         Ok(())
     }
 
-    /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time,
-    /// `read_time` is how long a read of one takes, and the thread traps after `max_reads` of them.
-    /// `core` is the result of `getcpu`.
+    /// Runs the thread until its next trap.
+    ///
+    /// `clocks` has the monotonic time and the wall time. Each read of a clock takes `read_time`
+    /// nanoseconds, and the thread traps after `max_reads` reads. `core` is the result of `getcpu`.
     pub(crate) fn resume(
         &self,
         context: &mut Context,
@@ -408,7 +412,7 @@ impl Thread {
 
         let process = if is_thread { self.process.clone() } else { Arc::new(Child::new(id)) };
         let thread = Self { process, family: self.family.clone(), slot, id: id.into() };
-        // In a fork of a snapshot, that parent is not our process.
+        // In a fork of a snapshot, the new process's real parent is not our process.
         if !is_thread && self.process.is_adopted() {
             thread.attach_to_process(id).map_err(|error| refused("adopt a process", &error))?;
         }

@@ -1,12 +1,13 @@
 //! Counts the single steps of a thread up to a chosen instruction.
 //!
 //! A *stretch* is what a thread runs from one system call to its next. Its instructions are counted
-//! from that call, so they have the same numbers in each run. A step takes about 10 µs, and changes
-//! nothing that the program can see.
+//! from that call, so they have the same numbers in each run. A *stop* is an instruction at which
+//! the thread is to be preempted, given either as a number of steps or as the nth atomic
+//! instruction. A step takes about 10 µs, and changes nothing that the program can see.
 
 use world::parts::Instruction;
 
-/// How far a thread has got in a stretch, and where it will stop.
+/// A thread's progress through a stretch, and its remaining stops.
 #[derive(Default)]
 pub(crate) struct Stretch {
     stops: Vec<Instruction>,
@@ -28,7 +29,9 @@ impl Stretch {
         self.limit = self.limit.min(self.steps.saturating_add(steps));
     }
 
-    /// Returns the number of steps to the limit or to the next stop that is no atomic instruction.
+    /// Returns the number of steps until the next stop, or `None` if no stop is left within the
+    /// limit. The position of a stop at an atomic instruction is unknown, so it counts as being at
+    /// the limit.
     pub(crate) fn allowance(&self) -> Option<u32> {
         let ends = self.stops.iter().map(|stop| stop.atomic.map_or(stop.steps, |_| self.limit));
         let next = ends.filter(|end| (self.steps + 1..=self.limit).contains(end)).min()?;

@@ -28,7 +28,8 @@ struct Index {
 
 #[repr(C)]
 struct Entry {
-    /// It is 0 until the table is complete. After that, nothing writes to the table.
+    /// The hash that identifies the binary, or 0 until its table is complete. After that, nothing
+    /// writes to the table.
     key: AtomicU64,
     offset: AtomicUsize,
     len: AtomicUsize,
@@ -53,7 +54,9 @@ pub(in crate::os) fn address() -> Option<usize> {
     *SHARED.get()?
 }
 
-/// Returns the table of a file with these bytes. The calling thread's system calls must be real.
+/// Returns the table of `file`, whose contents are `bytes`. If it is not cached, `make` builds it
+/// in a forked helper. Returns `None` if that fails, or if the cache is full. The calling thread's
+/// system calls must be real.
 pub(super) fn get_or_make(
     file: &File,
     bytes: &[u8],
@@ -83,8 +86,8 @@ fn key(file: &File, bytes: &[u8]) -> Option<u64> {
 /// Runs `work` in a fork, and waits for that. The C library's `fork` would run the handlers of the
 /// code under test, which then reseed its random numbers.
 fn in_helper(work: impl FnOnce()) {
-    // SAFETY: the child has a copy of this memory, and only this thread. That is not in `malloc`,
-    // and no thread outside the simulation shares its arena.
+    // SAFETY: the child has a copy of this memory, and only this thread. This thread is not in
+    // `malloc`, and no thread outside the simulation shares its arena.
     match unsafe { raw::syscall(libc::SYS_clone, [0; 6]) } {
         0 => {
             // After a failure here or in `clone`, the table is missing, which the caller notices.

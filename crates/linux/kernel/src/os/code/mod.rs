@@ -1,7 +1,9 @@
-//! The *sites* of a binary, where threads can meet: its atomic instructions, and those of locks.
+//! Finds the *sites* of a binary, and names the code that reaches one. A site is an atomic
+//! instruction, such as that of a lock, at which threads can race.
 //!
 //! A site alone says little, because unoptimized code has one for all its locks. So a thread that
-//! reaches one is also unwound, up to the first function that does not belong to the language.
+//! reaches one is also unwound, up to the first function outside the language's standard library
+//! and runtime.
 //!
 //! For example, all of a program's mutexes may share one `lock cmpxchg` in std. Unwinding finds
 //! `shop::reserve` above it, which names the [`Hit`]. The [`Role`] of each function on the way
@@ -29,8 +31,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use table::Table;
 
-/// The functions whose atomics are trusted: those that start threads, print and panic, and the
-/// schedulers of Go and tokio. They would have most of the hits of every test.
+/// The name prefixes of the functions at whose atomics no thread is preempted: those that start
+/// threads, print and panic, and the schedulers of Go and tokio. They would have most of the hits
+/// of every test.
 const TRUSTED: [&str; 7] = [
     "std::thread::",
     "std::io::stdio::",
@@ -63,25 +66,26 @@ const HARNESS: [&str; 6] = [
 /// A thread is unwound within this much of its stack.
 const STACK_BYTES: usize = 4096;
 const MAX_FRAMES: usize = 24;
-/// How many of its callers tell two uses of a function apart, as of a library's lock.
+/// The number of callers above the tested function that go into [`Hit::path`]. They distinguish two
+/// uses of one function, such as a library's lock.
 const CALLERS: usize = 2;
 
-/// What a function is to the search.
+/// The way in which a function on the stack affects a hit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Role {
-    /// It is code under test. A hit is named after the innermost such function.
+    /// The function is code under test. A hit is named after the innermost such function.
     Tested,
-    /// It acts for its caller, as a lock of the language's library does.
+    /// The function acts for its caller, as a standard library's lock does, so unwinding continues.
     Library,
-    /// No thread stops in it.
+    /// The function is assumed to be correct, so no thread is preempted at its atomics.
     Trusted,
 }
 
-/// Whose code a binary has.
+/// The origin of a binary's code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Owner {
     Program,
-    /// It is this process's executable, which has the harness too.
+    /// This process's executable, which contains the harness as well as the code under test.
     Harness,
 }
 
@@ -148,7 +152,7 @@ impl Binary {
 pub(crate) struct Mapped {
     binary: Arc<Binary>,
     pub(crate) addresses: Range<u64>,
-    /// What the process adds to the addresses in the binary.
+    /// The load bias: the offset that the process adds to the addresses in the binary.
     bias: u64,
 }
 
@@ -192,7 +196,7 @@ pub(crate) struct Hit {
     pub(crate) word: u64,
 }
 
-/// What is known about the code at one address.
+/// The function, its role and its frame layout at one code address.
 #[derive(Clone)]
 struct Position {
     function: Arc<str>,
@@ -216,8 +220,9 @@ impl Code {
         self.parts.iter().find_map(|part| part.site_at(address))
     }
 
-    /// Describes a thread that stands before a site. Returns `None` if it must not stop there, or
-    /// if only the language has led it there, as at the start of a thread.
+    /// Describes a thread that stands before a site. Returns `None` if the atomic belongs to a
+    /// trusted function, or if no code under test is found on the stack, as at the start of a
+    /// thread.
     pub(crate) fn hit(
         &mut self,
         site: &Site,
@@ -234,7 +239,7 @@ impl Code {
         let mut tested_depth = 0;
 
         // Unwind to the innermost tested function, and `CALLERS` frames beyond it. If a trusted
-        // function comes first, the atomic is that one's own.
+        // function comes first, the atomic belongs to it, and there is no hit.
         let mut path = 0;
         for depth in 0..MAX_FRAMES {
             path = mix(path, frame.ip);

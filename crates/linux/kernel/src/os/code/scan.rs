@@ -1,7 +1,7 @@
 //! Finds a binary's [sites](super): the atomic instructions at which a thread can be preempted.
 //!
 //! A breakpoint in data would corrupt it, so only known functions are decoded, each from its start.
-//! One with an invalid instruction has no sites, and nor has code that nothing leads to.
+//! A function with an invalid instruction has no sites, and neither has unreachable code.
 
 use super::table::{self, Access, Function, Site};
 use super::{Owner, Role};
@@ -11,7 +11,7 @@ use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register}
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
 
 /// The beginnings of the names of the C library's locks. Its other atomics, such as those of
-/// `malloc`, are trusted.
+/// `malloc`, get no breakpoints.
 const LOCKS: [&str; 5] = ["pthread_mutex_", "pthread_rwlock_", "pthread_spin_", "sem_", "mtx_"];
 /// Only the C library defines this function.
 const C_LIBRARY_SYMBOL: &[u8] = b"__libc_start_main";
@@ -91,7 +91,7 @@ fn functions(elf: &Elf<'_>, file: &[u8]) -> Vec<Function> {
     functions
 }
 
-/// Returns the instructions of a function, or none if one is invalid.
+/// Returns the instructions of a function, or an empty list if any is invalid.
 fn decode(code: &[u8], start: u64) -> Vec<Instruction> {
     let all = Vec::from_iter(Decoder::with_ip(64, code, start, DecoderOptions::NONE));
     if all.iter().any(Instruction::is_invalid) { Vec::new() } else { all }
@@ -158,7 +158,8 @@ fn may_be_atomic(code: &[u8]) -> bool {
     false
 }
 
-/// Returns what an instruction does to an atomic. `named` is what its function's name says.
+/// Returns what an instruction does to an atomic. `named` is the access that the enclosing
+/// function's name implies, as for `atomic_load`.
 fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
     let operand = instruction.op_kinds().position(|kind| kind == OpKind::Memory)?;
     // A fence is compiled to `lock or [rsp], 0`, which touches nothing that threads share.
@@ -182,7 +183,7 @@ fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
     named.filter(|named| *named == access && is_move && is_pointer)
 }
 
-/// Returns where an instruction has its distance to an operand, if that is relative to `rip`.
+/// Returns the offset of an instruction's `rip`-relative displacement, if it has one.
 fn relative_at(bytes: &[u8]) -> Option<u8> {
     let mut decoder = Decoder::new(64, bytes, DecoderOptions::NONE);
     let instruction = decoder.decode();

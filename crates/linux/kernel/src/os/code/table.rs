@@ -9,14 +9,14 @@ use std::ffi::CStr;
 const RECORD: usize = 32;
 type Record = [u8; RECORD];
 
-/// What an instruction does to an atomic.
+/// The kind of access that an instruction makes to an atomic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Access {
-    /// It only reads.
+    /// A read.
     Load,
-    /// It only writes.
+    /// A write.
     Store,
-    /// It does both at once, as a lock does.
+    /// A read-modify-write, such as taking a lock.
     Update,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Site {
 pub(super) struct Function {
     pub(super) start: u64,
     pub(super) end: u64,
-    /// The position of its symbol in the file, or 0.
+    /// The file offset of the function's mangled name, or 0 if it has no symbol.
     pub(super) symbol_at: u64,
 }
 

@@ -10,7 +10,7 @@ use crate::id::ThreadId;
 use crate::signal::Action;
 use crate::state::Kernel;
 
-/// What goes into a signal frame, besides the thread's registers.
+/// The contents of a signal frame, besides the thread's registers.
 #[derive(Clone, Copy)]
 struct Entry {
     info: Info,
@@ -66,8 +66,9 @@ impl Kernel {
         Ok(())
     }
 
-    /// Restores the state from before a signal handler, as `rt_sigreturn` does. Returns what the
-    /// register for a call's result had then.
+    /// Restores the state from before a signal handler, as `rt_sigreturn` does. Returns the
+    /// restored value of the result register, so that storing this call's result leaves it
+    /// unchanged.
     pub(crate) fn leave_handler(&mut self, thread: ThreadId) -> SysResult {
         let memory = self.programs.memory(thread);
         let mask = cpu::pop(self.programs.task(thread), &memory)?;

@@ -13,7 +13,8 @@ pub(super) const STATE: usize = 33;
 /// The address of the vector registers, in the loader's signal frame.
 pub(super) const VECTORS: usize = 34;
 
-/// The bit of the state that lets the processor speculate past stores. Without it, it is slower.
+/// The bit of the state that lets the processor speculate past stores. Code runs slower with this
+/// bit clear.
 pub(super) const SPECULATION: u64 = 1 << 12;
 
 const INSTRUCTION_LEN: u64 = 4;
@@ -65,7 +66,7 @@ impl Registers {
         let number = (self.0[8] as i32).into();
         let mut arguments = std::array::from_fn(|index| self.0[index] as usize);
         if number == libc::SYS_clone {
-            // Here the thread pointer comes before the child's id.
+            // On arm64, `clone` takes the thread pointer before the address for the child's id.
             arguments.swap(3, 4);
         }
         (number, arguments)
@@ -79,7 +80,8 @@ impl Registers {
         self.0[0] = result as u64;
     }
 
-    /// Rewinds the thread to its system call. Returns the "result" that keeps that call intact.
+    /// Rewinds the thread to its system call. Returns the call's first argument, which shares `x0`
+    /// with the result, so that storing it as the result leaves the call unchanged.
     pub(crate) fn restart_call(&mut self) -> usize {
         self.0[PROGRAM_COUNTER] -= INSTRUCTION_LEN;
         self.0[0] as usize
@@ -91,7 +93,8 @@ impl Registers {
         CounterRead::of(memory.get(self.next_instruction()).ok().filter(|_| is_refused)?)
     }
 
-    /// Carries out that instruction.
+    /// Emulates an instruction that `counter_read` has recognized, with `ticks` as the counter's
+    /// value.
     pub(crate) fn finish_counter_read(&mut self, read: CounterRead, ticks: u64) {
         read.finish(&mut self.0[..=LINK], || ticks);
         self.0[PROGRAM_COUNTER] += INSTRUCTION_LEN;

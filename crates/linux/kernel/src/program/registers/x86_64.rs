@@ -94,7 +94,8 @@ impl Registers {
         self[Register::Rax] = result as u64;
     }
 
-    /// Rewinds the thread to its system call. Returns the "result" that keeps that call intact.
+    /// Rewinds the thread to its system call. Returns the call's number, which shares `rax` with
+    /// the result, so that storing it as the result leaves the call unchanged.
     pub(crate) fn restart_call(&mut self) -> usize {
         const SYSCALL_LEN: u64 = 2;
         self[Register::Rip] -= SYSCALL_LEN;
@@ -110,7 +111,8 @@ impl Registers {
         }
     }
 
-    /// Carries out that instruction.
+    /// Emulates an instruction that `counter_read` has recognized, with `ticks` as the counter's
+    /// value.
     pub(crate) fn finish_counter_read(&mut self, read: CounterRead, ticks: u64) {
         self[Register::Rax] = ticks & 0xffff_ffff;
         self[Register::Rdx] = ticks >> 32;

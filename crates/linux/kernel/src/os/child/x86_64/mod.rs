@@ -36,7 +36,8 @@ impl Thread {
         Ok((!self.step(context, &mut Watch::default())?).then(|| self.last_trap()))
     }
 
-    /// Names a register in use that neither a signal frame nor the thread pointer covers.
+    /// Returns the name of a register that the thread uses and that a snapshot would lose, because
+    /// it is neither in a signal frame nor the thread pointer.
     pub(super) fn other_thread_register(&self) -> SysResult<Option<&'static str>> {
         /// The `libc` crate has this number only when it is compiled for x86-64.
         const SYS_ARCH_PRCTL: i64 = 158;

@@ -13,8 +13,9 @@ use crate::os::x86::{self, FLAGS, RIP, Registers};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The longest lap that the first interrupt looks for. Most threads that run long are computing,
-/// and a step costs as much as a system call. Each further interrupt looks four times as far.
+/// The longest lap that the first interrupt looks for, in instructions. Most threads that run long
+/// are computing, and a step costs as much as a system call. Each further interrupt looks four
+/// times as far.
 const FIRST_LAP: u32 = 64;
 /// The CPU time after which a thread is first interrupted, in nanoseconds.
 const FIRST_INTERRUPT_NS: u64 = 30_000_000;
@@ -44,7 +45,8 @@ fn known_spins() -> MutexGuard<'static, BTreeSet<u64>> {
 pub(super) struct Watch {
     /// The process's CPU time at the first check.
     start: Option<u64>,
-    /// How often the running time has doubled. An early interrupt does not count.
+    /// The number of times that the running time has doubled. The early interrupt for
+    /// [`known_spins`] does not count.
     pub(super) interrupts: u32,
 }
 
@@ -81,14 +83,14 @@ pub(super) enum Pace {
     SingleStep,
 }
 
-/// How a thread has stopped.
+/// The reason why a resumed thread has stopped.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stopped {
-    /// By a [`Watch`].
+    /// A [`Watch`] interrupted the thread.
     Interrupted,
-    /// After one instruction.
+    /// The thread completed a single step.
     Stepped,
-    /// By a system call or a fault of its own.
+    /// The thread made a system call, or raised a fault of its own.
     Trapped,
 }
 

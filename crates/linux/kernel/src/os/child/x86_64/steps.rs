@@ -2,7 +2,8 @@
 //!
 //! A *stretch* is what a thread runs from one system call to its next, and a *stop* is an
 //! instruction in it at which the thread is to be preempted. The loader counts plain instructions
-//! by itself, so we hear only of the others, and of the last that it was allowed.
+//! by itself. It returns control only for other kinds of instructions, or when its allowance of
+//! steps runs out.
 
 use super::spin::{Pace, Stopped, Watch};
 use super::{Context, Opcode, Stretch, Thread};
@@ -58,7 +59,7 @@ impl Thread {
         Ok(Outcome::Free)
     }
 
-    /// Runs a repeated string instruction up to its last round, if it can tell which that is, and
+    /// Runs a repeated string instruction up to its last round, if that round can be predicted, and
     /// otherwise to its end. Returns `false` if it traps.
     fn finish_string(&self, context: &mut Context) -> SysResult<bool> {
         let address = context[RIP];
@@ -79,7 +80,8 @@ impl Thread {
         Opcode::of(|offset| code[offset])
     }
 
-    /// Copies what is needed to name the place at which the thread stands.
+    /// Copies the registers, the top of the stack and the memory maps, from which a report can
+    /// later name the thread's source location.
     pub(crate) fn capture(&self, context: &Context) -> Option<Stack> {
         const STACK_BYTES: usize = 32 << 10;
         let mut bytes = vec![0; STACK_BYTES];
