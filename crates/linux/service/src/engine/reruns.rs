@@ -202,7 +202,9 @@ fn judge_by_rerun(failure: Verdict, rerun: &Verdict) -> Verdict {
     match rerun {
         Verdict::Holds => Verdict::Holds,
         Verdict::Violated(_) if violates_progress(rerun) => failure,
-        // A run that violates another check ends before its recovery is judged.
+        // `check_recovery_despite_replies` has judged this run, and found no failure to recover.
+        Verdict::Violated(anomaly) if Rank::of(anomaly) == Rank::Reply => Verdict::Holds,
+        // A run that violates any other check ends before its recovery is judged.
         Verdict::Violated(anomaly) => undecided(WHICH, &anomaly.message),
         Verdict::Unknown(why) => undecided(WHICH, why),
     }
