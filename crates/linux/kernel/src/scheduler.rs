@@ -39,7 +39,7 @@ const SPIN_AFTER: u32 = 5000;
 /// a busy-wait for a deadline needs few calls.
 const SPIN_TIME: u64 = 10_000;
 
-/// Whether the harness wants to hear that no thread can ever run again.
+/// Whether the harness is to be told of a deadlock, in which no thread can ever run again.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum DeadlockWatch {
     #[default]
@@ -113,13 +113,13 @@ pub(crate) struct Thread {
     /// Whether a signal has stopped its process. It stays in the ready queue, but does not run.
     pub(crate) is_stopped: bool,
     pub(crate) attributes: Attributes,
-    /// The name of a closure's thread, unless it has that of the real process.
+    /// The name of a closure's thread. With `None`, it has the name of the real process.
     pub(crate) name: Option<[u8; 16]>,
     /// The stack that a closure's thread has named for its signal handlers.
     pub(crate) signal_stack: SignalStack,
     /// The number of threads and processes that it has started.
     children: u32,
-    /// The value of `calls` when it started the last of those.
+    /// The value of `calls` when it last started a thread or a process.
     calls_at_child: u32,
     /// Its CPU time, in nanoseconds.
     pub(crate) cpu: u64,
@@ -148,9 +148,9 @@ pub(crate) struct Thread {
     idle_calls: u32,
     /// Its CPU time at its last call that has neither read a clock nor yielded.
     pub(crate) cpu_at_work: u64,
-    /// The number of short sleeps since its last other call. Only old cases count them.
+    /// The number of consecutive short sleeps. They are counted only under `Config::growing_slack`.
     pub(crate) short_sleeps: usize,
-    /// The instructions at which it stops before its next system call.
+    /// The instructions at which it is to be preempted before its next system call.
     pub(crate) stretch: Stretch,
     /// The value of `calls` for which `stretch` was planned.
     pub(crate) stretch_call: Option<u32>,
@@ -206,7 +206,7 @@ impl Thread {
 
 #[derive(Default)]
 pub(crate) struct Scheduler {
-    /// The nanoseconds in which no thread could run, since they last counted as progress.
+    /// The nanoseconds in which no thread could run, since progress was last reported.
     idle: u64,
     /// The time of the last call of any thread that has neither read a clock nor yielded.
     pub(crate) last_work: u64,
@@ -222,7 +222,7 @@ pub(crate) struct Scheduler {
     last_readied: Option<ThreadId>,
     /// The preemptions so far.
     pub(crate) preempted: Vec<Preempted>,
-    /// The lengths of the preemptions that are due to a [`Load`](crate::Load).
+    /// The lengths of the long preemptions that a [`Load`](crate::Load) has caused so far.
     long_preemptions: Vec<Duration>,
     pub(crate) deadlock: DeadlockWatch,
 }
@@ -363,7 +363,8 @@ impl Kernel {
 
             let idle = self.next_timer()?.saturating_sub(self.now);
             self.now += idle;
-            // Only idle time is progress, because spinning on a clock advances that clock too.
+            // Progress can extend the run's real-time deadline. Only idle time counts as progress,
+            // because a thread that spins on a clock advances the virtual time too.
             self.scheduler.idle += idle;
             if self.scheduler.idle >= crate::memory::SECOND {
                 self.scheduler.idle = 0;
@@ -440,8 +441,10 @@ impl Kernel {
     }
 
     /// Returns `true` if a machine's process can end now, because none of its threads is
-    /// `interrupted`. Otherwise this pauses the machine, lets only the interrupted threads run, and
-    /// returns `false`. The thread `caller` yields to them, and must then call this again.
+    /// `interrupted`.
+    ///
+    /// Otherwise this pauses the machine, lets only the interrupted threads run, and returns
+    /// `false`. The thread `caller` yields to them, and must then call this again.
     pub(crate) fn settle(&mut self, machine: Id, caller: ThreadId) -> bool {
         let mut settled = true;
         for id in (0..self.scheduler.threads.len()).filter(|id| *id != caller) {

@@ -1,8 +1,8 @@
-//! Tells Tribunal's source files from those of the code under test.
+//! Distinguishes Tribunal's source files from those of the code under test.
 //!
-//! Both are compiled into one program, so only its path shows whose a panic or a stack frame is.
-//! The rule names no crate, and so survives any new crate or move. It needs only the place that
-//! all of Tribunal's crates share, which it takes from the path of this crate:
+//! Both are compiled into one program, so only a source path shows whether a panic or a stack frame
+//! is Tribunal's. The rule names no crate, and so survives any new crate or move. It compares a
+//! path with the prefix that all of Tribunal's crates share, which it takes from this crate's path:
 //!
 //! | Tribunal comes from | this crate is in | its files start with |
 //! |---|---|---|
@@ -24,7 +24,7 @@ pub(crate) fn is_user_source(file: &std::path::Path) -> bool {
     !FOREIGN.iter().any(|part| file.contains(part)) && !is_harness_source(&file)
 }
 
-/// Returns whether `file` is in a library of the same release as the path `own`.
+/// Returns whether `file` is library code of the same copy of Tribunal as the path `own`.
 fn is_beside(own: &str, file: &str) -> bool {
     let Some(rest) = shared_prefix(own).and_then(|prefix| file.strip_prefix(prefix)) else {
         return false;
@@ -35,8 +35,9 @@ fn is_beside(own: &str, file: &str) -> bool {
     directories.find(|name| ["src", "tests"].contains(name)) == Some("src")
 }
 
+/// Returns the start of the path `own` that all of Tribunal's crates share.
 fn shared_prefix(own: &str) -> Option<&str> {
-    // The last match, because a user's directory may have either name too.
+    // Take the last match, because the user's own directories may contain either marker too.
     let end_of = |marker: &str| own.rfind(marker).map(|start| start + marker.len());
     let end = end_of("crates/").max(end_of("/tribunal-"))?;
     Some(&own[..end])

@@ -31,7 +31,7 @@ const HUGE: usize = 4 << 40;
 /// The range for maps with `MAP_32BIT`. It is small, so its addresses are reused.
 const LOW: Range<usize> = 1 << 30..2 << 30;
 const MAP_32BIT: i32 = 0x40;
-/// The room below a map with `MAP_GROWSDOWN`, including the gap that Linux keeps free.
+/// The address space left free below a map with `MAP_GROWSDOWN`, including Linux's guard gap.
 const GROWTH: usize = 9 << 20;
 /// The first thread's stack, with the default `RLIMIT_STACK`.
 pub(crate) const STACK: Range<usize> = 0x6d00_0000_0000..0x6d00_0080_0000;
@@ -61,9 +61,9 @@ struct Layout {
     shared: Vec<SharedMap>,
     /// The files behind those maps, through which a snapshot can copy them.
     shared_files: Vec<Arc<MemoryFile>>,
-    /// The file for further small maps. A fork starts its own.
+    /// The file that further small shared maps are packed into. A forked process starts a new one.
     pool: Option<Arc<MemoryFile>>,
-    /// The total length of the maps in that file.
+    /// The total length of the maps in `pool`.
     pooled: u64,
 }
 
@@ -118,9 +118,11 @@ impl Space {
         self.layout().stack..STACK.end
     }
 
-    /// Returns the file and the offset for an anonymous shared map. A file lasts as long as its
-    /// process and takes a descriptor, so only the first few maps get their own. Later small ones
-    /// share a pool. With `None`, the map stays anonymous, and a snapshot cannot copy it.
+    /// Returns the file and the offset for an anonymous shared map.
+    ///
+    /// A file lasts as long as its process and takes a descriptor, so only the first few maps get
+    /// their own. Later small maps share one file, the *pool*. If this returns `None`, the map
+    /// stays anonymous, and a snapshot cannot copy it.
     fn back_shared_map(&self, mapping: &Mapping<'_>) -> Option<Backing> {
         const MAX_FILES: usize = 32;
         const MAX_POOLED_LEN: u64 = 1 << 20;
@@ -153,7 +155,8 @@ impl Space {
         Some(backing)
     }
 
-    /// Keeps `allocate` from handing out addresses that the program has chosen itself.
+    /// Keeps `allocate` from handing out addresses that the program has chosen itself. Returns
+    /// `start`.
     fn claim(&self, start: usize, len: usize) -> usize {
         if MAPS.contains(&start) {
             let next = &mut self.layout().next_map;
@@ -250,6 +253,7 @@ impl Remote {
         self.space.layout().is_limited |= lowered;
         if self.space.layout().is_limited {
             // The whole stack is mapped here, while Linux counts only the part that has been used.
+            // So raise each limit by the size of the stack.
             for (resource, limit) in limits {
                 let bytes = limit.saturating_add((STACK.end - start) as u64);
                 self.thread.limit_memory(resource, bytes)?;
@@ -362,7 +366,8 @@ impl AddressSpace for Remote {
     }
 
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
-        /// If a map below this size fails, blame the host's lack of memory, not the program.
+        /// If a map below this size fails with `ENOMEM`, the host is taken to be out of memory. For
+        /// a larger map, the program gets the error.
         const PLAUSIBLE_LEN: usize = 1 << 30;
         let is_shared = mapping.file.is_none() && mapping.flags & libc::MAP_SHARED != 0;
         let memory = if is_shared { self.space.back_shared_map(&mapping) } else { None };

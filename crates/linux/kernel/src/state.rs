@@ -37,10 +37,10 @@ pub struct Config {
     pub call_time: Option<Duration>,
     /// Whether each [`Record`] gets a stack trace. This does not affect the run.
     pub backtraces: bool,
-    /// Whether a short message's record has an [`Excerpt`](crate::Excerpt) in place of a text.
-    /// The labels of sends are then written late too, so `label_mask` must not change in the run.
+    /// Whether a short message's record has an [`Excerpt`](crate::Excerpt) in place of a text. The
+    /// labels of sends are then formatted later too, so `label_mask` must not change in the run.
     pub defers_texts: bool,
-    /// Whether to log [`Effect`](crate::Effect)s, which cues need too.
+    /// Whether to log [`Effect`](crate::Effect)s. A [`Cue`](crate::Cue) fires only if this is set.
     pub logs_effects: bool,
     /// Whether the logged effects include the reads of a file that has a shared lock.
     pub logs_locked_reads: bool,
@@ -69,9 +69,11 @@ pub struct Config {
     pub mask: Option<fn(&mut String)>,
     /// Removes secrets from the labels of effects.
     pub label_mask: Option<fn(&mut String)>,
-    /// Whether to keep the rules on which the cases of earlier releases depend: labels have the
-    /// lengths of long messages, every query rotates a name's addresses for all machines, and a
-    /// loop that reads a clock keeps its pace.
+    /// Whether to keep these rules, on which the cases of earlier releases depend:
+    ///
+    /// - Labels include the lengths of long messages.
+    /// - Every DNS query rotates a name's addresses for all machines.
+    /// - A loop that only reads a clock is not sped up.
     pub is_old_case: bool,
     /// Whether a program's short sleeps end on time, without timer slack, as in earlier releases.
     pub exact_sleeps: bool,
@@ -83,14 +85,17 @@ pub struct Config {
     /// Whether `io_submit` carries out all syncs and writes before it returns, and a write with
     /// `RWF_NOWAIT` always gets `EAGAIN`, as in earlier releases.
     pub blocking_aio: bool,
-    /// Whether `IOCB_CMD_POLL` is unknown and `/proc/sys/fs/aio-*` missing, as in earlier releases.
+    /// Whether `IOCB_CMD_POLL` is unsupported and `/proc/sys/fs/aio-*` is missing, as in earlier
+    /// releases.
     pub lacks_aio_probes: bool,
-    /// Whether a lock on a pipe, a socket or an anonymous file is unknown, as in earlier releases.
+    /// Whether a lock on a pipe, a socket or an anonymous file is unsupported, as in earlier
+    /// releases.
     pub locks_only_files: bool,
     /// Whether each round of a repeated string instruction is a step, as in earlier releases.
     pub steps_each_round: bool,
-    /// The calls that fail with an error of this name where they are not modeled. Each is a system
-    /// call, or the text with which a [`Halt`](crate::Halt) names the missing part of one.
+    /// The unmodeled calls that are to fail instead of ending the simulation, each with the name of
+    /// its error. A call is given by its name, or by the text with which a [`Halt`](crate::Halt)
+    /// describes its unmodeled part.
     pub unsimulated: &'static [(&'static str, &'static str)],
 }
 
@@ -128,7 +133,8 @@ pub(crate) struct Kernel {
 struct WallTimer {
     machine: Id,
     reading: u64,
-    /// The time for which it is set now, which may differ from that in its [`TimerId`].
+    /// The time at which it now fires. After a change of the clock, this differs from the time in
+    /// the [`TimerId`] that its owner holds.
     at: u64,
 }
 
@@ -307,7 +313,7 @@ impl Kernel {
         }
     }
 
-    /// Sets a timer for another time, and keeps its rank among simultaneous ones.
+    /// Moves a timer to another time. It keeps its order among the timers that fire at one time.
     pub(crate) fn move_timer(&mut self, id: TimerId, at: u64) -> TimerId {
         let moved = TimerId { at, ..id };
         if let Some(event) = self.timers.remove(&id) {

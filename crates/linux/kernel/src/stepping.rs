@@ -4,13 +4,16 @@
 //! it, and a *window* is the instructions between which a race needs another thread to run.
 //!
 //! Stepping finds what [breakpoints](crate::breakpoints) cannot: a race on plain loads and stores,
-//! or within an interpreter. It is slow, so it makes many stops in a stretch. Two threads that both
-//! stop often pass their windows at about the same time, and shrinking keeps the stop that matters.
+//! or within an interpreter. Stepping is slow, so each stepped stretch gets many stops. Two threads
+//! that both stop often pass their windows at about the same time, and shrinking then keeps only
+//! the stop that matters.
 //!
-//! New cases have only [`Stops::Anywhere`]. The other rules stop only at atomic instructions, and
-//! remain so that older saved cases replay. Of those, [`Stops::InStep`] keeps threads level: one
-//! that reaches a site before all others is *ahead*, and stops. Another may then pass a few new
-//! sites, its *detours*, to catch up with it.
+//! New cases have only [`Stops::Anywhere`]. The other rules stop only at atomic instructions,
+//! called *sites*, and remain so that older saved cases replay.
+//!
+//! One of them, [`Stops::InStep`], keeps threads in lockstep. A thread that reaches a site before
+//! all others is *ahead*, and stops. Another thread may then pass a few *detours*, sites that no
+//! thread has passed as often, to catch up with it.
 
 use node::Rng;
 use std::collections::BTreeMap;
@@ -19,14 +22,16 @@ use world::parts::{Instruction, Stepping, Stops};
 
 /// The most steps of one stretch.
 pub(crate) const LONGEST_STRETCH: u32 = 10_000;
-/// The most stops of one machine in a run, and the most time that they take in all.
+/// The most stops of one machine in a run.
 const MAX_STOPS: u32 = 100;
+/// The most virtual time that those stops may take in total.
 const MAX_TIME: Duration = Duration::from_millis(200);
-/// The last atomic instruction of a stretch that can have a stop.
+/// Only this many atomic instructions at the start of a stretch can have a stop.
 const MAX_ATOMICS: u32 = 100;
 
-/// Identifies an atomic instruction together with its callers, alike in all threads. Unoptimized
-/// code has only one instruction for all its locks, but reaches it at different depths.
+/// An atomic instruction and the stack depth at which it runs, which are the same in all threads.
+/// The depth stands for the callers: unoptimized code has only one instruction for all its locks,
+/// but reaches it at different depths.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Site {
     address: u64,
@@ -41,8 +46,9 @@ pub(crate) struct Stepped {
     atomics: u32,
     /// How often each site has been passed, by the thread that has done so most often.
     passed: BTreeMap<Site, u32>,
-    /// Where the thread that is ahead stands, and how many new sites the others have passed since.
+    /// The site at which the thread that is ahead has stopped.
     ahead: Option<Site>,
+    /// The number of detours that other threads have passed since then.
     detours: u32,
 }
 
@@ -50,7 +56,7 @@ pub(crate) struct Stepped {
 #[derive(Default)]
 pub(crate) struct Visits {
     counts: BTreeMap<Site, u32>,
-    /// The site before which it stands.
+    /// The site that the thread is about to execute.
     current: Option<Site>,
 }
 
@@ -86,14 +92,14 @@ impl Stepped {
         }
     }
 
-    /// Returns the steps that the machine has left.
+    /// Returns the number of single steps that the machine has left, or 0 if it may not stop again.
     pub(crate) fn steps_left(&self, stepping: Stepping) -> u32 {
         let max_stops = if matches!(stepping.stops, Stops::Only(_)) { 1 } else { MAX_STOPS };
         let may_stop = self.stops < max_stops && stepping.delay() * (self.stops + 1) <= MAX_TIME;
         if may_stop { stepping.budget.saturating_sub(self.steps) } else { 0 }
     }
 
-    /// Notes that a thread runs on.
+    /// Notes that a thread continues past its current site, if it is at one.
     pub(crate) fn leave(&mut self, visits: &mut Visits) {
         let Some(site) = visits.current.take() else { return };
         if self.ahead == Some(site) {

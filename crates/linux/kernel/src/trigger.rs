@@ -2,7 +2,7 @@
 //! them.
 //!
 //! A [`Trigger`] counts a machine's calls of some kinds, and acts at the `nth`. A [`Cue`] counts
-//! only the calls with one label, which are the machine's [`Effect`]s. Either can *stop* the
+//! only the machine's [`Effect`]s that have one label, such as `sync wal/#`. Either can *stop* the
 //! thread, so that the harness can inject a fault, such as a crash, at that exact point.
 
 use crate::errno::SysResult;
@@ -45,13 +45,14 @@ pub struct Effect<L = String> {
     pub machine: Id,
     /// The caller's number among the threads of that machine.
     pub thread: u32,
-    /// What it does, such as `send "GET users" to db` or `sync wal/#`.
+    /// A description of the call, such as `send "GET users" to db` or `sync wal/#`.
     pub label: L,
     /// The number of an [`Action::Stop`] that it has triggered.
     pub stop: Option<usize>,
     /// For a send over TCP, its receiver and its [stream](crate::Message::stream).
     pub sent: Option<(Id, u64)>,
-    /// Whether it is a send that opens an HTTP/1 message, which an error can replace.
+    /// Whether it is a send that begins an HTTP/1 message, so that a fault can forge an error
+    /// reply.
     pub is_answerable: bool,
     /// The number of times that its machine has released a file lock, or emptied a file by opening
     /// it. Effects with different epochs lie on different sides of such an event: an unlock ends a
@@ -59,7 +60,7 @@ pub struct Effect<L = String> {
     pub epoch: u64,
 }
 
-/// A label, or what is needed to write it.
+/// The label of an effect, or the parts from which a send's label is formatted later.
 pub(crate) enum Label {
     Text(String),
     Send(Excerpt, Destination),
@@ -73,16 +74,16 @@ pub(crate) enum Destination {
     Elsewhere,
 }
 
-/// Waits for one of a machine's future [`Effect`]s.
+/// A response to one of a machine's future [`Effect`]s, which is selected by its label.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Cue {
     /// The machine's name.
     pub machine: String,
     /// The label of the effects to count.
     pub label: String,
-    /// The one to act at, counted from 1.
+    /// The effect to act at, counted from 1.
     pub nth: u32,
-    /// What happens then.
+    /// The action to take at that effect.
     pub response: Response,
     /// Whether [`disarm`](crate::control::disarm) removes it.
     pub is_fault: bool,
@@ -123,7 +124,7 @@ pub struct PacketTrigger {
     pub link: (Id, Id),
     /// The packet, counted from 1. Bare acknowledgements do not count.
     pub nth: u32,
-    /// What happens to it.
+    /// The fault to apply to that packet.
     pub fault: PacketFault,
     /// The number that identifies this trigger in the log.
     pub number: usize,
@@ -134,15 +135,15 @@ pub struct PacketTrigger {
 pub struct ConnectionFault {
     /// The number that identifies this fault in the log.
     pub id: u32,
-    /// One end of the connection, and the other if that matters.
+    /// One end of the connection, and the other end, or `None` for any peer.
     pub ends: (Id, Option<Id>),
     /// Whether it may hit the connections of the test's own machine.
     pub hits_test: bool,
-    /// When it strikes.
+    /// The phase of the connection in which the fault strikes.
     pub phase: Phase,
     /// The connection or the send to hit, counted from 1. Zero selects all open connections.
     pub nth: u32,
-    /// What it does.
+    /// The way in which the connection breaks.
     pub breakage: Breakage,
 }
 

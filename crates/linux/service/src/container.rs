@@ -93,28 +93,29 @@ impl Container {
         Self { health_check: strings(words), ..self }
     }
 
-    /// Sets the signal that asks it to stop, such as `SIGINT`.
+    /// Sets the signal that asks the container to stop, such as `SIGINT`.
     pub fn stop_signal(self, signal: impl Into<String>) -> Self {
         Self { stop_signal: Some(signal.into()), ..self }
     }
 
-    /// Sets the name that it knows itself by. Others need `Machine::add_alias` to use it.
+    /// Sets the container's own hostname. Other machines can resolve that name only after
+    /// `Machine::add_alias`.
     pub fn hostname(self, name: impl Into<String>) -> Self {
         Self { hostname: Some(name.into()), ..self }
     }
 
-    /// Sets its machine's address, which must be outside 10.1.0.0/16.
+    /// Sets the address of the container's machine, which must be outside 10.1.0.0/16.
     pub fn address(self, address: Ipv4Addr) -> Self {
         Self { address: Some(address), ..self }
     }
 
-    /// Adds a line to its `/etc/hosts`.
+    /// Adds a line to the container's `/etc/hosts`.
     pub fn host(mut self, name: impl Into<String>, address: IpAddr) -> Self {
         self.hosts.push((name.into(), address));
         self
     }
 
-    /// Adds its user to further groups, by their names or numbers.
+    /// Adds the container's user to further groups, by their names or numbers.
     pub fn groups(self, groups: impl IntoIterator<Item: Into<String>>) -> Self {
         Self { groups: strings(groups).unwrap_or_default(), ..self }
     }
@@ -124,7 +125,7 @@ impl Container {
         Self { keeps_stdin_open: true, ..self }
     }
 
-    /// Makes its root read-only, apart from its mounts.
+    /// Makes the container's root file system read-only, apart from its mounts.
     pub fn read_only(self) -> Self {
         Self { is_read_only: true, ..self }
     }
@@ -134,12 +135,13 @@ impl Container {
         Self { has_init: true, ..self }
     }
 
-    /// Says that it listens on a port, even if its image exposes none.
+    /// Declares that the container listens on a port, even if its image exposes none.
     pub fn expose(self) -> Self {
         Self { exposes_ports: true, ..self }
     }
 
-    /// Sets the name under which saved cases record the image, if its own depends on the checkout.
+    /// Sets the name under which saved cases record the image. Use this if the image's own name
+    /// differs between checkouts.
     pub fn label(self, label: impl Into<String>) -> Self {
         Self { label: Some(label.into()), ..self }
     }
@@ -155,7 +157,7 @@ pub struct Mount {
     /// A file's mode, user and group.
     pub(crate) access: Option<[u32; 3]>,
     pub(crate) is_memory: bool,
-    /// Its name among containers, and whether this one has it on its disk.
+    /// The name under which containers share it, and whether its files are on this machine's disk.
     pub(crate) shared: Option<(String, bool)>,
     pub(crate) is_read_only: bool,
 }
@@ -166,8 +168,8 @@ impl Mount {
         Self { path: path.into(), ..Self::default() }
     }
 
-    /// Creates a volume that starts as a copy of a host's file or directory, which never changes. A
-    /// relative `host` starts at the package.
+    /// Creates a volume that starts as a copy of a file or a directory of the host. Writes never
+    /// reach the host. A relative `host` path starts at the package.
     pub fn bind(host: impl Into<PathBuf>, path: impl Into<String>) -> Self {
         Self { host: Some(host.into()), ..Self::volume(path) }
     }
@@ -192,8 +194,9 @@ impl Mount {
         Self { is_read_only: true, ..self }
     }
 
-    /// Shares the files with all mounts of this name. Unless one is [`published`](Self::published),
-    /// they are on no disk, so that no fault affects them.
+    /// Shares the files with all mounts of this name. Unless one of them is
+    /// [`published`](Self::published), the files are on no machine's disk, so no fault affects
+    /// them.
     pub fn shared(self, name: impl Into<String>) -> Self {
         Self { shared: Some((name.into(), false)), ..self }
     }

@@ -1,12 +1,12 @@
 //! Preempts threads at their system calls, and carries out every kind of preemption.
 //!
-//! A machine's schedule either *lists* its preemptions, as that of a shrunk case does, or has them
-//! drawn at random, before or after a call. A machine under *load* also gets long ones. A thread's
-//! *rivals* are the other threads of its process.
+//! A machine's schedule either *lists* its preemptions, as the schedule of a shrunk case does, or
+//! has them drawn at random, before or after a call. A machine under *load* models a busy host, and
+//! also gets long preemptions. A thread's *rivals* are the other threads of its process.
 //!
-//! Every call is offered twice, with `after` set to [`BEFORE`] and to [`AFTER`]. A draw depends
-//! only on the thread and the number of its call, so both offers see the same random numbers, and
-//! agree on the side that gets the preemption.
+//! `Kernel::preempt` runs twice for a system call, with `after` set to [`BEFORE`] and then to
+//! [`AFTER`]. A draw depends only on the thread and the number of its call, so both times it sees
+//! the same random numbers, and chooses the same side of the call.
 
 use super::{Scheduler, Status, TIME_SLICE, Thread};
 use crate::descriptor::Kind;
@@ -23,8 +23,9 @@ use node::Rng;
 use std::time::Duration;
 use world::parts::nanos;
 
-/// The values of an `after` argument: the side of a call or a site on which a thread stands.
+/// The value of an `after` argument for a thread that is about to execute a call or an instruction.
 pub(crate) const BEFORE: bool = false;
+/// The value of an `after` argument for a thread that has just executed a call or an instruction.
 pub(crate) const AFTER: bool = true;
 
 /// The delays of a random preemption, in microseconds. With 0, the thread only yields.
@@ -33,16 +34,17 @@ const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
 const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
 /// The delays of a thread that has just woken another, which then needs time to get ahead.
 const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
-/// The rates at which such a thread is preempted. Some interleavings need that several times in a
-/// row, so each process draws one rate, and uses it for all its wakes.
+/// The rates at which a thread is preempted after it has woken another. Some interleavings need
+/// several such preemptions in a row, so each process draws one rate for all its wakes.
 const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
 
 /// A preemption that has happened.
 pub(crate) struct Preempted {
     pub(crate) machine: Id,
     pub(crate) preemption: Preemption,
-    /// The thread's last system call, and the file or the socket of that.
+    /// The number of the thread's last system call.
     pub(crate) call: Option<i64>,
+    /// The name of the file or the socket on which that call has acted, if the trace needs it.
     pub(crate) target: Option<String>,
     /// The stack of a program's thread, if stacks are wanted.
     pub(crate) stack: Option<Stack>,
@@ -57,7 +59,8 @@ pub(crate) enum Target {
 }
 
 impl Kernel {
-    /// Preempts a thread before or after its current call, if that is due. Returns whether it was.
+    /// Preempts a thread before or after its current call, if a preemption is due or its time slice
+    /// has ended. Returns whether the thread has lost the processor.
     #[inline]
     pub(crate) fn preempt(&mut self, id: ThreadId, after: bool) -> bool {
         let thread = &self.scheduler.threads[id];
@@ -75,7 +78,8 @@ impl Kernel {
 
         match due {
             Some(preemption) => self.suspend(id, preemption),
-            // The time slice has ended. Unlike a preemption, that does not put off a crash.
+            // The time slice has ended. Unlike a preemption, this clears `interrupted`, so a crash
+            // of the machine does not wait for the thread.
             None if after && self.scheduler.threads[id].slice >= TIME_SLICE => {
                 self.yield_thread(id);
                 self.scheduler.threads[id].interrupted = false;
@@ -112,7 +116,7 @@ impl Kernel {
         }
     }
 
-    /// Keeps what a trace says about a preemption.
+    /// Records the details of a preemption that a trace shows.
     fn note_preemption(&mut self, id: ThreadId, preemption: Preemption) {
         let Thread { machine, last_call: call, .. } = self.scheduler.threads[id];
         let is_at_call = matches!(preemption.point, Point::Call(_));
@@ -123,7 +127,7 @@ impl Kernel {
         let names_target = is_at_call && (is_listed || is_traced_program);
         let target = if names_target { self.name_target(id) } else { None };
 
-        // Where no file or socket tells the reader the place, the stack has to.
+        // If no file or socket identifies the place of the preemption, capture the stack instead.
         let lacks_name = !is_at_call || (is_listed && call.is_some() && target.is_none());
         let stack = if is_traced_program && lacks_name {
             self.programs.find(id).and_then(|task| task.real.capture(&task.registers.0))
@@ -174,7 +178,8 @@ impl Kernel {
         listed.filter(move |own| (own.incarnation, own.thread) == (machine.incarnation, ordinal))
     }
 
-    /// Returns whether a thread's last call has this number.
+    /// Returns whether a thread's last call has this number. If `number.children` is 0, calls count
+    /// from the thread's start, and otherwise from when it started its latest child.
     pub(super) fn is_at_call(&self, id: ThreadId, number: CallNumber) -> bool {
         match number.children {
             0 => number.calls == self.scheduler.threads[id].calls,
@@ -221,7 +226,7 @@ impl Kernel {
         })
     }
 
-    /// Draws whether its machine's load holds a thread up at its current call.
+    /// Draws whether the load on a thread's machine causes a long preemption at its current call.
     fn draw_long_preemption(&mut self, id: ThreadId, after: bool) -> Option<Preemption> {
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];

@@ -16,10 +16,12 @@ use crate::state::Kernel;
 use std::time::Duration;
 use world::parts::nanos;
 
-/// The most random preemptions at a machine's sites in a run. A correct test may have timeouts.
+/// The most random preemptions at a machine's sites in a run. Too many could make a correct test
+/// exceed its own timeouts.
 const MAX_STOPS: u32 = 100;
 
-/// A thread that wakes within this time counts as a rival. A systematic search holds none longer.
+/// A blocked rival counts as able to run if its timer fires within this time. A systematic search
+/// preempts no thread for longer.
 const RIVAL_WITHIN: Duration = Duration::from_millis(1);
 
 impl Kernel {
@@ -32,7 +34,8 @@ impl Kernel {
         })
     }
 
-    /// Notes that a thread stands before a site. Without a `hit`, it must not stop there.
+    /// Notes that a thread is about to execute a site. If `hit` is `None`, the site only uses up
+    /// budget, and the thread is not preempted there.
     pub(crate) fn reach_site(&mut self, id: ThreadId, hit: Option<Hit>) {
         let thread = &mut self.scheduler.threads[id];
         let machine = &mut self.machines[thread.machine.0];
@@ -46,14 +49,15 @@ impl Kernel {
         }
         machine.watched.arrive(&mut thread.trail, hit);
 
-        // A thread that has yielded since its last site probably waits for another, which must run.
+        // A thread that has yielded since its last site is probably waiting for another thread, so
+        // lower its priority to let that one run.
         let has_called = std::mem::replace(&mut thread.trail.calls, thread.calls) != thread.calls;
         if has_called && thread.last_call == Some(libc::SYS_sched_yield) {
             machine.watched.priorities.yield_to_all(thread.ordinal);
         }
     }
 
-    /// Preempts a thread that stands before a site, if that is due. Returns whether it was.
+    /// Preempts a thread before its site, if a preemption is due there. Returns whether one was.
     pub(crate) fn preempt_before_site(&mut self, id: ThreadId) -> bool {
         let Some(preemption) = self.due_at_site(id, BEFORE) else { return false };
         if let Some(arrival) = &mut self.scheduler.threads[id].trail.arrival {
@@ -110,7 +114,8 @@ impl Kernel {
         self.pick_at_site(id, picker, arrival, after, breakpoints.spares_first)
     }
 
-    /// Asks the picker whether to hold a thread, or to let one with a higher priority run.
+    /// Asks the picker whether to preempt a thread, for a delay or in favor of a rival with a
+    /// higher priority.
     fn pick_at_site(
         &mut self,
         id: ThreadId,
@@ -120,7 +125,8 @@ impl Kernel {
         spares_first: bool,
     ) -> Option<Preemption> {
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
-        // A thread that returns from a preemption asks again, and must not get the same draw.
+        // This runs again when the thread resumes from a preemption before the site. Repeating the
+        // draw would then preempt it again.
         let is_first_look = after || stops == 0;
         let watched = &mut self.machines[machine.0].watched;
 
@@ -133,7 +139,8 @@ impl Kernel {
         let lowered = if is_first_look { picker.drop_at(step, after) } else { None };
         match lowered {
             Some(priority) => watched.priorities.lower(ordinal, priority),
-            // No rival has woken since the look before the site.
+            // Neither the priorities nor the ready rivals have changed since the check before the
+            // site.
             None if after => return None,
             None => {}
         }

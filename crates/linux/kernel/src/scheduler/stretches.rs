@@ -4,9 +4,11 @@
 //! within it. The stops are drawn by [`stepping`], or listed by the schedule of a shrunk case.
 //!
 //! A program can stop at any instruction, because its process has no state of the simulation. For
-//! closures, `host::steps` chooses the safe places. The stopped thread gets to run again even if
-//! another waits for it: that one makes a system call or is found to spin. The exception is a loop
-//! that counts its iterations, which makes the verdict unknown.
+//! closures, `host::steps` chooses the safe places.
+//!
+//! A stopped thread gets to run again even if another thread waits for it, because the waiter
+//! either makes a system call or is detected as spinning. The exception is a waiting loop that
+//! counts its iterations, which makes the verdict unknown.
 
 use crate::id::ThreadId;
 use crate::machine::Point;
@@ -17,7 +19,8 @@ use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::{Instruction, Stepping};
 
-/// How far a listed stop is looked for. The code may have grown since its case was saved.
+/// The most instructions to single-step in search of a listed stop. This exceeds the limit for
+/// drawn stops, because the code may have grown since the case was saved.
 const LONGEST_LISTED: u32 = 4 * LONGEST_STRETCH;
 
 impl Kernel {
@@ -40,13 +43,13 @@ impl Kernel {
                 Stretch::new(stops, limit, self.config.steps_each_round);
         }
 
-        // Other threads may have used up the budget while this one was stopped.
+        // Other threads may have used up the machine's budget of steps while this one was stopped.
         if let Some(steps_left) = steps_left {
             self.scheduler.threads[thread].stretch.end_within(steps_left);
         }
     }
 
-    /// Preempts a thread that has reached a stop. Returns whether it has.
+    /// Preempts a thread that has reached a stop. Returns `false` if the stop does not apply.
     pub(crate) fn preempt_at(
         &mut self,
         thread: ThreadId,
@@ -69,7 +72,8 @@ impl Kernel {
 
         let scheduled = &self.scheduler.threads[thread];
         let machine = &self.machines[scheduled.machine.0];
-        // A stop at an atomic is identified by its number among the atomics, and others by steps.
+        // A stop at an atomic instruction is identified by its position among the stretch's atomic
+        // instructions. Any other stop is identified by its number of steps.
         let is_stop = |listed: Instruction| {
             listed.atomic == stop.atomic && (stop.atomic.is_some() || listed.steps == stop.steps)
         };

@@ -50,7 +50,7 @@ pub(super) fn attempt_with(
     result
 }
 
-/// Returns the first words of an effect's label. Saved cases contain them.
+/// Returns the first words of an effect's label. Saved cases contain them, so they must not change.
 fn verb(kind: Syscall) -> &'static str {
     match kind {
         Syscall::Open => "open",
@@ -111,7 +111,8 @@ impl Call<'_> {
         }
     }
 
-    /// Logs an effect, and counts it against the cues. Blocks if one of those holds the thread.
+    /// Logs an effect, and counts it against the cues. Returns `Stop::Block` if a cue preempts the
+    /// thread before the call.
     pub(super) fn note_effect(&mut self, label: impl FnOnce(&mut Self) -> Label) -> SysResult<()> {
         // A cue's response applies only to the call for which it has fired.
         self.kernel.triggers.at_send = None;
@@ -143,7 +144,7 @@ impl Call<'_> {
     }
 
     /// Counts an effect against the cues, and carries out those that are due. Returns whether one
-    /// of them holds the thread.
+    /// of them has preempted the thread.
     fn count_cues(&mut self, label: &str) -> bool {
         let kernel = &mut *self.kernel;
         let mut hold = None;

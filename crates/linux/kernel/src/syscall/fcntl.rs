@@ -18,7 +18,8 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize)
     let value = argument as i32;
     let file = descriptors.file(id)?;
 
-    // A descriptor with `O_PATH` can only be duplicated, and asked about its flags.
+    // A descriptor with `O_PATH` supports only duplication, and the commands on its flags other
+    // than `F_SETFL`.
     let is_path = file.flags & libc::O_PATH != 0;
     if is_path && !matches!(command, F_DUPFD..=F_GETFL | F_DUPFD_CLOEXEC) {
         return fail(EBADF);
@@ -31,7 +32,7 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize)
         (F_SETFD, _) => *descriptors.cloexec(fd)? = value & libc::FD_CLOEXEC != 0,
         (F_GETFL, _) => return Ok(file.flags as usize),
         (F_SETFL, _) => set_status(call, fd, id, value)?,
-        // A group is a negative id here, and in `F_SETOWN`.
+        // `F_GETOWN` and `F_SETOWN` represent a process group by its negated id.
         (F_GETOWN, _) if file.owner.kind == Recipient::GROUP => return Ok(-file.owner.id as usize),
         (F_GETOWN, _) => return Ok(file.owner.id as usize),
         (F_GETOWN_EX, _) => call.memory.put(Addr(argument), &file.owner)?,
@@ -48,7 +49,8 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize)
         }
         (F_GETPIPE_SZ | F_SETPIPE_SZ, _) => return fail(EBADF),
         (F_GETLEASE, _) => return Ok(libc::F_UNLCK as usize),
-        // A request without events cancels, and succeeds. The sign bit is the flag `DN_MULTISHOT`.
+        // A request for no events cancels the notification, and succeeds. The mask removes the sign
+        // bit, which is the flag `DN_MULTISHOT`.
         (F_NOTIFY, _) if value & i32::MAX == 0 => {}
         (F_NOTIFY | F_SETSIG, _) => return fail(EINVAL),
         (F_GETLK..=F_SETLKW | F_OFD_GETLK..=F_OFD_SETLKW, _) => {
@@ -99,7 +101,8 @@ fn set_owner(call: &mut Call<'_>, file: FileId, owner: Recipient) -> SysResult<(
         return fail(EINVAL);
     }
     let pid = call.pids().global(owner.id);
-    // An id that is no group's must be a process's. With 0, the file has no owner.
+    // The id must name a process group, or else a process or a thread. An id of 0 removes the
+    // owner.
     if pid != 0 && call.kernel.group(call.here, pid).is_empty() {
         call.process_of(pid)?;
     }

@@ -1,22 +1,25 @@
 //! The decision for each flag of `mmap` and `madvise`, and each command of `fcntl` and `prctl`.
 //!
-//! The machine runs Linux 6.1, with at most Docker's default capabilities. A value that has no row
-//! fails as it does there.
+//! The simulated machine runs Linux 6.1, with at most Docker's default capabilities. A value that
+//! has no row in a table fails as it would on that kernel.
+//!
 //! Each row defines a constant, whose documentation is the reason for its decision.
 
 use crate::errno::{Errno, SysResult, fail, unsupported};
 use Decision::{Fails, Modeled, NoEffect, Stored};
 use libc::{EINVAL, ENOMEM, ENXIO, EOPNOTSUPP, EPERM};
 
+/// How the simulated kernel treats a flag or a command.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decision {
-    /// It has its effect.
+    /// The value has the same effect as on Linux.
     Modeled,
-    /// It is checked and read back, but cannot change anything else that a program observes.
+    /// The setting is checked and can be read back, but changes nothing else that a program
+    /// observes.
     Stored,
-    /// It succeeds, and there is nothing to do or to read back.
+    /// The call succeeds, and there is nothing to do or to read back.
     NoEffect,
-    /// It fails with this error, as on an older or smaller kernel, or without privilege.
+    /// The call fails with this error, as on an older or smaller kernel, or without privilege.
     Fails(i32),
 }
 

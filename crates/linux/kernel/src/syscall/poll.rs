@@ -14,7 +14,8 @@ use crate::memory::{Addr, Plain, SECOND, Timespec, plain};
 use crate::readiness::{self, ERR, Events, HUP, IN, OUT, PRI};
 use crate::scheduler::Channel;
 
-/// How late a busy machine sees an event, in nanoseconds. A host's scheduler often takes as long.
+/// How late a busy machine sees an event, in nanoseconds. A real host's scheduler often delays a
+/// thread for as long.
 const BUSY_DELAY: u64 = 20_000_000;
 
 plain! {
@@ -54,7 +55,7 @@ fn wait(call: &mut Call<'_>, ready: usize, on: &[Channel], timeout: Option<u64>)
     call.block(on, deadline)
 }
 
-/// Resolves a descriptor, to `None` if it is one of the real process's.
+/// Resolves a descriptor. Returns `None` for a real descriptor, which the simulation does not own.
 fn resolve(call: &Call<'_>, fd: i32) -> SysResult<Option<FileId>> {
     match call.kernel.descriptors.resolve(fd) {
         Err(Stop::Native) => Ok(None),
@@ -108,7 +109,7 @@ pub(super) fn epoll_ctl(
     }))
 }
 
-/// Also handles `epoll_wait`.
+/// Handles `epoll_pwait` and `epoll_wait`.
 pub(super) fn epoll_pwait(
     call: &mut Call<'_>,
     epoll: i32,

@@ -108,7 +108,8 @@ pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     Ok(0)
 }
 
-/// Sets or gets the name of a closure's thread, which may share its real one with others.
+/// Sets or gets the name of a closure's thread. The name is stored in the simulation, because
+/// several simulated threads may share one real thread.
 fn name_thread(call: &mut Call<'_>, option: i32, buffer: Addr) -> SysResult {
     let stored = &mut call.kernel.scheduler.threads[call.thread].name;
     if option == PR_GET_NAME {
@@ -136,8 +137,8 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
         return Ok(0);
     }
 
-    // rustix needs this option to start, and a host before Linux 6.4 lacks it. So a closure's call
-    // goes to the host only if its auxiliary vector cannot be read in another way.
+    // rustix needs this option to start, and a host before Linux 6.4 lacks it. So answer a
+    // closure's call here, and pass it to the host only if the auxiliary vector cannot be read.
     if option == PR_GET_AUXV
         && call.kernel.current().is_none()
         && let Ok(vector) = crate::os::files::auxiliary_vector()

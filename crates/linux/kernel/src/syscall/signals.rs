@@ -1,4 +1,4 @@
-//! The signal calls of closures, and the checks of arguments that those of programs share.
+//! The signal calls of closures, and the argument checks that they share with programs' calls.
 //!
 //! A closure runs on threads of the test's own process, so it can signal only the calling thread.
 //! Anything else ends the simulation as unsupported. `program::signals` has the calls of programs.
@@ -39,7 +39,8 @@ pub(super) fn next_signal_stack(new: SignalStack) -> SysResult<SignalStack> {
     }
 }
 
-/// Only stores the stack, because a closure's handlers run on its usual one.
+/// Handles `sigaltstack`. It only stores the stack, because a closure's signal handlers run on the
+/// thread's usual stack.
 pub(super) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResult {
     let new = call.memory.get_optional(new)?.map(next_signal_stack).transpose()?;
     let stack = &mut call.kernel.scheduler.threads[call.thread].signal_stack;

@@ -40,7 +40,8 @@ pub(super) mod numbers {
 /// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has. If an entry has a
 /// second handler after `|`, separate programs use that one, and closures use the first.
 ///
-/// The `cfg_attr` is never active. It only mentions `$legacy`, which an optional part must do.
+/// The `cfg_attr` is never active. It exists because an optional part of a macro's expansion must
+/// mention its variable, here `$legacy`.
 macro_rules! table {
     ($($(#[$legacy:ident])? $number:ident => $handler:path $(| $program:path)?,)*) => {
         /// Makes one attempt at a system call.

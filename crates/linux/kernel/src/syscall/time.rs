@@ -8,8 +8,8 @@ use crate::memory::{Addr, Timespec, Timeval};
 use crate::state::Kernel;
 use std::ops::Range;
 
-/// The lengths of the sleeps that get timer slack, in nanoseconds. It would add at most 5 % to a
-/// longer one, which therefore keeps its round time.
+/// The lengths of the sleeps that get timer slack, in nanoseconds. The default slack would add at
+/// most 5 % to a longer sleep, so such a sleep ends exactly on time.
 const SHORT_SLEEPS: Range<u64> = 1..1_000_000;
 /// How late consecutive short sleeps end under [`Config::growing_slack`](crate::Config), in
 /// multiples of their thread's timer slack. The last factor repeats.
@@ -45,8 +45,8 @@ impl Kernel {
 
 /// Returns the clock with this id.
 pub(super) fn find_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
-    // The id of a CPU clock is negative. Its lowest bits are these, and the others hold the
-    // complement of a process or thread id, where 0 stands for the caller.
+    // The id of a CPU clock is negative. Its lowest three bits are `KIND` and `PER_THREAD`. The
+    // others hold the complement of a process or thread id, where 0 stands for the caller.
     const KIND: i32 = 0b011;
     const PER_THREAD: i32 = 0b100;
     let owner = !(id >> 3);
@@ -62,7 +62,7 @@ pub(super) fn find_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
         ) => Some(Clock::Monotonic),
         (libc::CLOCK_PROCESS_CPUTIME_ID, _) => Some(Clock::ProcessCpu(call.pid())),
         (libc::CLOCK_THREAD_CPUTIME_ID, _) => Some(Clock::ThreadCpu(call.thread)),
-        // The last kind stands for a descriptor of a clock device.
+        // An id with both `KIND` bits set names a clock device by its descriptor.
         _ if id >= 0 || id & KIND == KIND => None,
         (_, 0) if id & PER_THREAD != 0 => Some(Clock::ThreadCpu(call.thread)),
         (_, 0) => Some(Clock::ProcessCpu(call.pid())),

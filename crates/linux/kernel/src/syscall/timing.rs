@@ -1,9 +1,9 @@
 //! The virtual time that system calls and clock reads take.
 //!
-//! Computing takes no virtual time, so a loop that waits for a clock ends only because its reads
-//! take some. At their usual cost, a wait of seconds would need millions of them. So a program's
-//! thread that only reads clocks is sped up: it gets a *stride*, the most time that may pass
-//! between two of its traps into the simulation.
+//! Computing takes no virtual time, so a loop that waits for a clock ends only because each read of
+//! the clock advances it. At the usual cost of a read, a wait of seconds would need millions of
+//! reads. So a program's thread that only reads clocks is sped up: it gets a *stride*, the most
+//! virtual time that may pass between two of its traps into the simulation.
 
 use super::time::is_wall;
 use crate::id::{Id, ThreadId};
@@ -98,11 +98,12 @@ impl Kernel {
 
     /// Returns a thread's stride, in nanoseconds. It is 0 for closures and in old cases.
     ///
-    /// The stride is a small part of the time for which the thread has only read clocks, so that
-    /// its loop overshoots a deadline by little. It is shorter while other threads work, because
-    /// the loop may be waiting for one of them.
+    /// The stride is a small fraction of the time for which the thread has only read clocks, so
+    /// that its loop overshoots a deadline only slightly. It is shorter while other threads work,
+    /// because the loop may be waiting for one of them.
     ///
-    /// This ignores the timers, because those of the harness differ in a run from a snapshot.
+    /// The stride does not depend on pending timers, because the harness has different timers in a
+    /// run from a snapshot.
     fn stride(&self, id: ThreadId) -> u64 {
         const MAX_STRIDE_NS: u64 = 1_000_000;
         const STRIDES_PER_LOOP: u64 = 32;
@@ -119,15 +120,16 @@ impl Kernel {
     /// Returns the nanoseconds that each of a thread's clock reads through the vDSO takes, and the
     /// number of reads after which it traps.
     ///
-    /// A longer stride mainly raises that number. Longer reads would slow down a loop that runs for
-    /// a fixed number of iterations.
+    /// A longer stride mainly raises the number of reads, and their time only up to a limit. A loop
+    /// with a fixed number of iterations would otherwise take too much virtual time.
     pub(crate) fn vdso_pace(&mut self, thread: ThreadId) -> (u64, u32) {
         const MICROSECOND: u64 = 1000;
         const MIN_READS: u64 = 256;
         const MAX_LOOP_READ_NS: u64 = 250;
         let stride = self.stride(thread);
         let usual = self.programs.process(self.pid_of(thread)).read_time;
-        // With costly calls, two reads must not show the same microsecond either.
+        // If the case sets its own time for system calls, two reads must not show the same
+        // microsecond.
         let usual = if self.config.call_time.is_some() { usual.max(MICROSECOND) } else { usual };
         let time = (stride / MIN_READS).min(MAX_LOOP_READ_NS).max(usual);
         (time, (stride / time).max(MIN_READS) as u32)
@@ -142,7 +144,8 @@ impl Kernel {
         );
     }
 
-    /// Lengthens an `rdtsc` in such a loop. Returns whether the thread has yielded.
+    /// Lengthens an `rdtsc` in a loop that only reads clocks. Returns whether the thread has
+    /// yielded.
     pub(crate) fn hasten_tsc(&mut self, thread: ThreadId) -> bool {
         const READS_PER_STRIDE: u64 = 100;
         let extra = (self.stride(thread) / READS_PER_STRIDE).saturating_sub(TSC_TIME);

@@ -26,7 +26,8 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use world::{Digest, Fault, Faults, Place};
 
-/// Where a system notes how many similar cases have passed.
+/// The directory in which a system's test caches how many *neighbors* of a saved case, which are
+/// similar cases, have passed.
 const NEIGHBORS: &str = "target/tribunal/nearby";
 /// The dynamic linker's index, which changes whenever any library is installed.
 const LINKER_CACHE: &str = "/etc/ld.so.cache";
@@ -36,8 +37,8 @@ const MAX_DECISIONS: u32 = 1000;
 /// A limit on the scheduler's decisions that no run reaches.
 const ALL_DECISIONS: u32 = u32::MAX;
 
-/// The bits of a variable's hash that a saved case keeps. With so few, a change is noticed but a
-/// secret cannot be guessed.
+/// The bits of a variable's hash that a saved case keeps. So few bits reveal most changes, but do
+/// not identify a secret value.
 const VARIABLE_HASH_BITS: u32 = 16;
 
 impl Ran {
@@ -106,7 +107,7 @@ impl Engine for Processes {
     fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Judged)> {
         let course = self.scheduled_course(bounds, ALL_DECISIONS);
         let mut whole = if self.limits.loud && self.shares_starts {
-            // If it passes, this run also serves as the story, so the machines start only once.
+            // A passing run is reused as the story, so that the machines start only once.
             let ran = self.run(self.request(case, course, Detail::Sources));
             self.memory().shown = ran.outcome.verdict.holds().then(|| ran.clone());
             ran
@@ -133,7 +134,8 @@ impl Engine for Processes {
         self.shares_starts
     }
 
-    /// A Rust body's closures may depend on heap addresses, which a snapshot changes.
+    /// Returns true only for a system with shared starts. The closures of a Rust test may depend on
+    /// heap addresses, which a snapshot changes.
     fn trusts_snapshots(&self) -> bool {
         self.shares_starts && self.options.client_kind.is_system()
     }
@@ -150,7 +152,7 @@ impl Engine for Processes {
 
     fn keep_passed_neighbors(&self, key: &str, count: usize) {
         if let Some(file) = self.neighbors_file(key) {
-            // Without the file, they only run again.
+            // Ignore a failure: without the file, the neighbors only run again.
             _ = std::fs::create_dir_all(NEIGHBORS)
                 .and_then(|()| std::fs::write(file, count.to_string()));
         }
@@ -257,14 +259,15 @@ impl Engine for Processes {
 }
 
 impl Processes {
-    /// Returns the course of a run that ends after so many of the scheduler's decisions.
+    /// Returns the course of a scheduled run that ends after `decisions` decisions.
     fn scheduled_course(&self, bounds: Brief, decisions: u32) -> Course {
         Course::Scheduled(bounds, decisions, self.idle_limit, self.limits.unlisted_faults)
     }
 
     /// Recovers the decisions of a scheduled run whose process has `died` without reporting them.
     ///
-    /// This bisects for the longest run that ends before the death. Its decisions lead there too.
+    /// This bisects on the number of decisions, for the longest run that is cut short before its
+    /// process dies. A case with that run's decisions should lead to the same death.
     fn recover_decisions(
         &self,
         case: &str,
@@ -273,7 +276,8 @@ impl Processes {
     ) -> Option<(Scheduled, Judged)> {
         let mut untried = 0..MAX_DECISIONS;
         let mut longest = None;
-        // A process that was killed from outside will probably get through a second time.
+        // A death that is not a violation suggests a kill from outside. The whole run will then
+        // probably succeed the second time, so try that first.
         let mut decisions =
             if died.outcome.verdict.is_violated() { MAX_DECISIONS / 2 } else { ALL_DECISIONS };
 

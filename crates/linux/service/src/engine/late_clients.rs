@@ -1,12 +1,13 @@
-//! Repeats a run whose clients have done more than load during its shared start.
+//! Repeats a run whose clients have done more than load their programs during a shared start.
 //!
-//! Sixteen cases share one start. A client that does its work there, such as a short test, would
-//! run once and count sixteen times. That work cannot be undone, so the run is abandoned. It is
-//! repeated with *late clients*, which start when the case's own seed applies. The machines' start
-//! is still shared.
+//! A *shared start* is the boot of the machines, which sixteen cases share. A client that does its
+//! work during that start, such as a short test, would run once but be counted in all sixteen
+//! cases. That work cannot be undone, so the run is abandoned. It is repeated with *late clients*,
+//! which start only once the case's own seed applies. The machines' start is still shared.
 //!
-//! Each start decides this for itself, because a client may end early under some seeds only. A
-//! cold run takes the same two steps, so the result still depends on the case alone.
+//! The decision is made for each start separately, because a client may end early under some seeds
+//! only. A *cold* run, which uses no snapshot, is abandoned and repeated in the same way, so the
+//! result still depends on the case alone.
 
 use super::processes::{Processes, ask, hash};
 use crate::job::Job;
@@ -40,7 +41,8 @@ impl Processes {
         ask(servers, &repeated)
     }
 
-    /// Returns whether a run with the same start has been abandoned. This only saves time.
+    /// Returns whether a run with the same start has been abandoned. If so, the caller can skip the
+    /// first attempt, which would be abandoned too.
     fn is_known_late(&self, request: &Request) -> bool {
         // Most tests have no such start, and need not parse the case.
         if self.memory().late_starts.is_empty() {
@@ -77,7 +79,8 @@ fn start_key(request: &Request) -> Option<u64> {
     let case = parse_case(&request.case).ok()?;
     let prefix = starts::prefix(&case)?;
 
-    // The scheduler ignores the case's calls, and gives each client the largest number.
+    // A scheduled run ignores the case's calls, and gives each client the largest number of calls.
+    // So the calls are not part of its key.
     let mut callers = Vec::from_iter(case.calls.iter().map(|call| call.client));
     callers.sort_unstable();
     let callers = (!matches!(request.course, Course::Scheduled(..))).then_some(callers);

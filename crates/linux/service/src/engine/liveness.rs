@@ -1,7 +1,8 @@
-//! Decides whether a Rust test's [`Suspicion`] is a violation.
+//! Decides whether a Rust test's [`Suspicion`], that a server is stuck, is a violation.
 //!
-//! 1. It is excused if the operations in question may wait, as a `pop` of an empty queue does.
-//!    *Controls* show whether they do: runs without faults in which one client repeats them.
+//! 1. The suspicion is *excused* if the operations in question may wait in a correct server, as a
+//!    `pop` of an empty queue does. *Controls* show whether they do: runs without faults in which
+//!    one client repeats those operations.
 //! 2. Otherwise the case runs again, with all the time that its servers may take. A suspicion that
 //!    remains and has no excuse is a violation.
 
@@ -20,8 +21,8 @@ use node::NodeId;
 use std::time::Duration;
 use world::{Call, Network, Seed};
 
-/// The fewest calls of a control. It needs more than the case, so that it uses up any resource,
-/// such as the items of a queue, that the case's calls could have.
+/// The fewest calls of a control. A control needs more calls than its case, so that it exhausts any
+/// resource that the case could have exhausted, such as the items of a queue.
 const MIN_REPEATS: usize = 64;
 /// The time in which a control's servers can start and elect a leader, besides `startup_time`.
 const START_TIME: Duration = Duration::from_secs(5);
@@ -77,7 +78,7 @@ impl Processes {
     }
 }
 
-/// Returns the different operations of some of a case's calls.
+/// Returns the distinct operations of the case's calls that have these ids.
 fn ops_of<'a>(case: &'a ServiceCase, ids: &[u32]) -> Vec<&'a Data> {
     let mut ops = Vec::new();
     for call in case.calls.iter().filter(|call| ids.contains(&call.id)) {
@@ -104,14 +105,17 @@ impl Controls<'_> {
         self.has_silence(&Vec::from_iter(others.flat_map(|other| [other, op])))
     }
 
-    /// Returns whether any call goes unanswered if these operations are repeated in turn. A control
-    /// that is cut short proves nothing, so it counts as that too.
+    /// Returns whether any call goes unanswered if these operations are repeated in turn.
+    ///
+    /// Also returns `true` if the control has no verdict. Such a control does not prove that the
+    /// operations never wait, so it must not lead to a violation.
     fn has_silence(&self, ops: &[&Data]) -> bool {
         let control = self.engine.control(self.request, self.control_case(ops), None);
         control.liveness.has_silence || matches!(control.outcome.verdict, Verdict::Unknown(_))
     }
 
-    /// Returns the case of a control. Little of the original remains, so that many cases share it.
+    /// Returns the case of a control. It keeps little of the original case, so that many cases can
+    /// share one cached control.
     fn control_case(&self, ops: &[&Data]) -> ServiceCase {
         let Self { case, engine: Processes { options, .. }, .. } = *self;
         let mut control = starts::prefix(case).unwrap_or_else(|| ServiceCase {

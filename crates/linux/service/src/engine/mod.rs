@@ -42,7 +42,8 @@ use world::{Digest, Faults};
 
 pub use crate::scenario::Service;
 
-/// A case may take this many times as long as the first run, because its machines start again.
+/// A case may take this many times as long as the *first run*, which runs the test's body without
+/// faults to learn what it declares. A case needs longer, because its machines restart.
 const FIRST_RUNS_PER_CASE: u64 = 8;
 /// The leading bytes of a binary that [`build_id`] hashes. They include the linker's build id.
 const BINARY_HEAD_LEN: usize = 4096;
@@ -60,7 +61,8 @@ pub struct Limits {
     /// The machine whose programs' system calls are printed: in the run that collects the body's
     /// declarations, and in the first case.
     pub strace: Option<String>,
-    /// The only kinds of faults on the machines that have no list of their own.
+    /// The kinds of faults to allow on the machines that have no list of their own. `None` sets no
+    /// limit.
     pub unlisted_faults: Option<Faults>,
 }
 
@@ -129,7 +131,8 @@ pub fn campaign_from(
     };
     let engine = Arc::new(Processes::new(limits, pools, &service, mode, judge));
 
-    // A test without machines also tries its schedules in order. Planning them takes runs.
+    // A test without machines also enumerates its thread schedules. Planning those needs runs, so
+    // the plan gets access to the engine.
     if service.has_only_tester() {
         let engine = engine.clone();
         service.plan = Some(Plan::new(move |case| {
@@ -141,7 +144,7 @@ pub fn campaign_from(
 }
 
 /// Stores the prepared disks, and returns a function that creates a pool of fork servers for them.
-/// Its argument opens their standard error.
+/// That function's argument opens the servers' standard error.
 fn fork_servers(
     test: TestProgram,
     resumes_at: Option<u64>,
@@ -150,7 +153,8 @@ fn fork_servers(
     let unstored = |error| format!("the prepared disks' temporary file: {error}");
     let disks = Arc::new(execution::store_disks().map_err(unstored)?);
 
-    // Closures inherit this environment. A system's programs get only what its file passes on.
+    // Closures inherit the fork server's environment, so remove the proxy variables that the test
+    // does not pass on. A system's programs get only the variables that its file passes on anyway.
     let options = options::current();
     let is_passed = |name: &str| options.variables.iter().any(|(passed, _)| *passed == name);
     let mut proxies = PROXY_VARIABLES.to_vec();
@@ -290,7 +294,8 @@ fn run_here(
         job.attempt.patience = Patience::Waits;
     }
 
-    // The case has failed before, so the engine has found no excuse for it.
+    // Report a suspected hang as a violation without running controls. The case was saved as a
+    // failure, so the engine has already found no excuse for it.
     let ran = execution::run(&|shared| body(Trial::on(shared)), job, shown, None);
     let suspicion = ran.liveness.suspicion.map(|suspicion| Verdict::Violated(suspicion.anomaly));
     Ok(suspicion.unwrap_or(ran.outcome.verdict))

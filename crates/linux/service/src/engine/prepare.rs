@@ -4,9 +4,10 @@
 //! results and the disks come back. They leave no other state behind, so the runs that follow are
 //! the same whether the disks are new or come from a cache.
 //!
-//! A system's step may read a setting that varies, and only running it shows whether it does. So
-//! the steps run again for each other value. If that changes a disk, the results are kept as
-//! *variants* of the disks, and a case starts from those that have its values.
+//! A system's step may read a setting whose value varies between cases, and only running the step
+//! shows whether it does. So the steps run again for each other value of the setting. If that
+//! changes a disk, the results are kept as *variants* of the disks, and a case starts from the
+//! variant that matches its own values.
 
 use super::Limits;
 use crate::execution;
@@ -58,7 +59,8 @@ pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>
     }];
 
     for setting in &settings {
-        // A whole system resumes at one date, and takes too long to prepare for each value.
+        // Only a system that is prepared as a whole has a date. It gets no variants, because it
+        // resumes at that one date, and takes too long to prepare for each value.
         let is_affordable =
             prepared.run.date.is_none() && variants.len() * setting.values.len() <= MAX_VARIANTS;
         let mut added = Vec::new();
@@ -84,7 +86,7 @@ pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>
     Ok((prepared, disks))
 }
 
-/// Runs the steps for each known variant with each unusual value of the next setting. If that
+/// Runs the steps for each known variant with each value of `setting` other than its first. If that
 /// changes any disk, appends the results to `disks`, and returns them as further variants.
 fn vary_disks(
     setting: &Varied,
@@ -114,7 +116,8 @@ fn vary_disks(
     Ok(added)
 }
 
-/// Returns the line of a failure's message that lists the unusual ones among some values.
+/// Returns the line of a failure's message that lists the settings whose value is not their first.
+/// `values` has the index of each setting's value.
 fn describe(settings: &[Varied], values: &[usize]) -> String {
     let unusual = settings.iter().zip(values).filter(|(_, index)| **index > 0);
     let texts =
@@ -123,7 +126,8 @@ fn describe(settings: &[Varied], values: &[usize]) -> String {
 }
 
 impl Prepared {
-    /// Adds what the steps have read and found with other values, which `settings` describes.
+    /// Adds the host reads of a run with other values, and its failures if there are none yet.
+    /// `settings` describes those values for the failures' messages.
     fn add_findings(&mut self, other: FirstRun, settings: &str) {
         let FirstRun { host_reads, failures, .. } = &mut self.run;
         host_reads.extend(other.host_reads);
@@ -153,7 +157,8 @@ fn run_steps(
     ask_helper(name, &opening)
 }
 
-/// Records a journey in a helper too, for a process that runs one case and has no first run.
+/// Records a journey in a helper process. This is for a process that runs a single case, and so has
+/// no first run in which to record it.
 pub(super) fn record(name: &str, resumes_at: Option<u64>) -> Result<(), String> {
     let stored = execution::store_disks().map_err(|error| error.to_string())?;
     let disks = stored.as_ref().map(|file| (file.names.clone(), file.path.clone()));

@@ -1,18 +1,22 @@
-//! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
+//! Sends runs to fork servers, decides which runs may use snapshots, and caches recent results.
 //!
 //! A snapshot may only save time: every case also runs *cold*, from the beginning, with the same
 //! digest. The exception is a closure that depends on heap addresses, because it shares its heap
 //! with the harness, and later snapshots change that.
 //!
-//! - A search uses only the snapshot of a start, because branching from later ones finds known bugs
-//!   no sooner than new cases do.
-//! - Shrinking and `why` also take later snapshots, before a run leaves the failing case.
-//! - Replays, exports and a failure's story always run cold. So does every failure before it is
-//!   reported, in its shrunk form at least, and a sample of the passing cases.
-//! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
+//! - A search uses only the snapshot of a *start*, in which the machines boot. Branching from later
+//!   snapshots finds known bugs no sooner than new cases do.
+//! - Shrinking and `why` also take later snapshots, up to the time at which a run diverges from the
+//!   failing case.
+//! - Replays, exports and the trace of a failure always run cold. So does a sample of the passing
+//!   cases, and every failure before it is reported, at least in its shrunk form.
+//! - If a case's cold runs agree but its run from a snapshot differs, the engine warns and stops
+//!   using snapshots.
 //!
 //! A run from a snapshot is *warm*. A *variant* is a case that the shrinker or `why` derives from a
-//! failing one. A *halt* is a run that is aborted without a verdict, for example by a timeout.
+//! failing one. A *halt* is a run that is aborted without a verdict, for example by a timeout. A
+//! *control* is a run without faults. See `scenario::sweep` and `scenario::scenes` for the terms
+//! *sweep* and *scene*.
 
 use super::Limits;
 use super::requests::judging::Judge;
@@ -40,8 +44,8 @@ use world::parts::nanos;
 /// After this many consecutive halts, the remaining cases are skipped, because halts are slow.
 const MAX_HALTS: u32 = 3;
 
-/// The most failing runs whose events are kept. Candidates may fail in other ways than the best
-/// one.
+/// The most failing runs whose events are kept. The latest is not enough, because the shrinker's
+/// later candidates may fail in other ways than its best case.
 const MAX_RECORDS: usize = 8;
 
 /// The most faults that a failure's message lists.
@@ -72,15 +76,16 @@ impl Mode {
 /// The fork servers, one of each kind for each concurrently running case.
 #[derive(Debug)]
 pub(super) struct Pools {
-    /// Those whose output is discarded.
+    /// The servers whose output is discarded.
     pub(super) quiet: Pool,
-    /// Those whose output is shown.
+    /// The servers whose output is shown.
     pub(super) loud: Pool,
-    /// Those that keep snapshots, which a cold run would discard.
+    /// The servers that keep snapshots. They are separate, because a cold run would discard those.
     pub(super) warm: Pool,
-    /// Those that keep the snapshot of the sweep's start, whose cases alternate with others.
+    /// The servers that keep the snapshot of the sweep's start. They are separate, because swept
+    /// cases alternate with cases that have other starts.
     pub(super) usual: Pool,
-    /// Those that keep the snapshot of the [other start](history::requests::OTHER_START).
+    /// The servers that keep the snapshot of the [other start](history::requests::OTHER_START).
     pub(super) other: Pool,
 }
 
@@ -103,7 +108,8 @@ pub(super) struct Processes {
     pub(super) has_programs: AtomicBool,
     /// The judge of `[requests]`, if the test has them.
     pub(super) judge: Option<Arc<dyn Judge>>,
-    /// The service whose sweep helps to name failures. That sweep owns this engine.
+    /// The service whose sweep helps to name failures. The reference is weak, because that sweep
+    /// owns this engine.
     pub(super) service: OnceLock<Weak<super::Service>>,
     memory: Mutex<Memory>,
 }
@@ -112,7 +118,7 @@ pub(super) struct Processes {
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     mode: Mode,
-    /// The halts of the latest cases, if the very last one has halted.
+    /// The current series of consecutive halts, or `None` if the latest case has not halted.
     halts: Option<Halts>,
     /// Whether a case has failed. If so, halts are not counted, so that shrinking can continue.
     has_failed: bool,
@@ -126,13 +132,13 @@ pub(super) struct Memory {
     inputs: Option<Inputs>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
-    /// The run of the only case of a command that shows one.
+    /// The run to reuse for the report, if the command runs and shows a single case.
     pub(super) shown: Option<Ran>,
-    /// The shared starts that need late clients.
+    /// The keys of the shared starts that need late clients: see `late_clients`.
     pub(super) late_starts: BTreeSet<u64>,
-    /// The runs without faults.
+    /// The results of the controls so far.
     pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
-    /// How cases differ from the serial runs, if they do.
+    /// How each case differs from the serial runs, or `None` for a case that does not.
     pub(super) damages: BTreeMap<u64, Option<Damage>>,
     /// The latest runs that had more time to settle.
     pub(super) patient_runs: Vec<(Request, Ran)>,
@@ -190,7 +196,7 @@ pub(super) fn message_of(verdict: &mut Verdict) -> Option<&mut String> {
     }
 }
 
-/// Records the scene of a case, and for a swept one whether its fault has struck.
+/// Records a case's scene and its writes, and for a swept case whether its fault has struck.
 fn add_sweep_facts(case: &ServiceCase, Ran { evidence, struck, .. }: &mut Ran) {
     if sweep::has(case) {
         // A case without a step has no fault that could miss.
@@ -227,7 +233,8 @@ fn describe_faults(case: &ServiceCase, Ran { outcome, struck, log, .. }: &mut Ra
         }
     }
 
-    // The lines follow the first one, and the indented output of a program that it quotes.
+    // Insert the lines after the message's first line, and after any indented program output that
+    // follows that line.
     let mut newlines = message.match_indices('\n').map(|(at, _)| at);
     let at = newlines.find(|at| !message[*at..].starts_with("\n   ")).unwrap_or(message.len());
     message.insert_str(at, &lines);
@@ -295,13 +302,13 @@ impl Processes {
         self.run(self.request(case, Course::Planned, detail))
     }
 
-    /// Runs a case that a campaign has drawn.
+    /// Runs a case that a search has generated, from the snapshot of its start if possible.
     pub(super) fn run_drawn(&self, case: &str, course: Course) -> Ran {
         let snapshots = self.with_start(case).map(|_| Snapshots::Start);
         self.run(Request { snapshots, ..self.request(case, course, Detail::Outcome) })
     }
 
-    /// Runs a variant of a failing case, and leaves snapshots of what they have in common.
+    /// Runs a variant of a failing case, and keeps snapshots of the part that both have in common.
     pub(super) fn run_variant(&self, text: &str, course: Course, detail: Detail) -> Ran {
         let case = self.with_start(text);
         let divergence = |case| match &self.memory().failing {
@@ -309,7 +316,7 @@ impl Processes {
             None => u64::MAX,
         };
 
-        // Snapshots are useful only up to the time at which this run leaves the failing one.
+        // Snapshots are useful only up to the time at which this run diverges from the failing one.
         let until = match course {
             Course::Branched(at, _) => self.allows_snapshots().then_some(at),
             _ => case.as_ref().map(divergence),
@@ -363,7 +370,7 @@ impl Processes {
         self.shares_starts && self.memory().mode != Mode::Off
     }
 
-    /// Parses a case, if other cases can use its snapshots.
+    /// Parses a case if snapshots are allowed and it has a shared start. Otherwise returns `None`.
     pub(super) fn with_start(&self, case: &str) -> Option<ServiceCase> {
         if !self.allows_snapshots() {
             return None;
@@ -383,8 +390,8 @@ impl Processes {
             .is_some()
     }
 
-    /// Runs a request cold. If only the run from a snapshot differs, stops using snapshots, and
-    /// returns the cold one.
+    /// Runs a request cold, and compares the result with `warm`. If the snapshot is to blame for a
+    /// difference, stops using snapshots, and returns the cold run.
     fn compare(
         &self,
         cold: &Request,
@@ -437,8 +444,9 @@ impl Processes {
     /// Serves a request from a snapshot. Returns `None` if it must run cold.
     fn run_warm(&self, request: &Request) -> Option<Ran> {
         let ran = self.serve(self.warm_pool(&request.case), request);
-        // Another thread may just have learned that an idle snapshot has died. That report was no
-        // answer, so its server's replies are now one request behind.
+        // Discard the result if snapshots were disabled meanwhile. Another thread may just have
+        // read the report that an idle snapshot has died. That report did not answer its request,
+        // so each later reply of that server belongs to the previous request.
         if self.memory().mode == Mode::Off {
             return None;
         }
@@ -537,7 +545,7 @@ impl Processes {
 
         let memory = &mut *self.memory();
         match outcome.verdict {
-            // The cold run that follows counts instead.
+            // A warm run without a verdict is followed by a cold run, which is counted instead.
             Verdict::Unknown(_) if is_warm => {}
             Verdict::Unknown(_) if outcome.steps == 0 && !memory.has_failed => {
                 let earlier = memory.halts.as_ref().map_or(0, |halts| halts.count);

@@ -69,7 +69,8 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
         }
     }
 
-    // The host waits for this. Otherwise this process could buffer a request meant for a child.
+    // The host sends no request before this confirmation. Otherwise this process could buffer a
+    // request that is meant for a child.
     server.host.send(&(), &[])?;
 
     // This runs in each forked child. `None` means that the host can no longer be reached.

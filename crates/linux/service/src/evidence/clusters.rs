@@ -1,4 +1,4 @@
-//! What a campaign has shown of a cluster's changes of members, `admin` commands and digests.
+//! Reports a campaign's changes of cluster members, `admin` commands and digests.
 //!
 //! A cluster's test may replace or remove members, run an operator's commands, and compare a
 //! *digest* that each server prints of its data. A campaign in which those have not worked has
@@ -13,7 +13,7 @@ const COMPARED: Fact = Fact::Digests { are_compared: true };
 const UNCOMPARED: Fact = Fact::Digests { are_compared: false };
 
 impl Campaign<'_> {
-    /// Returns a reason if a change of the members has never ended.
+    /// Returns a reason for an unknown verdict if a change of the members has never succeeded.
     pub(super) fn unfinished_changes(&self) -> Option<Reason> {
         self.totals.facts.iter().find_map(|(fact, Count { cases, seed })| {
             let Fact::Unreplaced(last) = fact else { return None };
@@ -26,7 +26,8 @@ impl Campaign<'_> {
         })
     }
 
-    /// Returns a reason if most cases had nothing to compare.
+    /// Returns a reason for an unknown verdict if, in more than half of the cases that asked for
+    /// digests, fewer than two servers printed one.
     pub(super) fn uncompared_digests(&self) -> Option<Reason> {
         let Count { cases, seed } = *self.totals.facts.get(&UNCOMPARED)?;
         let all = cases + self.totals.cases(&COMPARED);

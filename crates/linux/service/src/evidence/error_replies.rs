@@ -1,8 +1,8 @@
-//! What a campaign says of `error_reply`, which can answer only plain HTTP/1.
+//! Reports whether the fault `error_reply`, which works only on plain HTTP/1, suits a test.
 //!
 //! That fault forges an answer such as 503 to a request. It cannot do so inside TLS or another
-//! protocol, so a test that lists it may test nothing. A test that does not list it may be missing
-//! an opportunity. The report says which applies.
+//! protocol. So if a test lists the fault but has no plain HTTP/1 connection, its verdict is
+//! unknown. If a test has such connections but does not list the fault, the report suggests it.
 
 use super::Fact;
 use super::rules::{Campaign, Reason};
@@ -40,7 +40,8 @@ impl Campaign<'_> {
         self.kinds.includes(ServiceKind::ErrorReply)
     }
 
-    /// Returns a reason if the test lists the fault, and no connection can get it.
+    /// Returns a reason for an unknown verdict if the test lists `error_reply`, and no connection
+    /// speaks plain HTTP/1.
     pub(super) fn nothing_to_answer(&self) -> Option<Reason> {
         let kind = ServiceKind::ErrorReply;
         let has_http1 = self.http_links().any(|link| link.obstacle.is_none());
@@ -72,12 +73,14 @@ impl Campaign<'_> {
 
     /// Suggests the fault, if code under test has called something over HTTP/1.
     pub(crate) fn untested_error_replies(&self) -> Option<String> {
-        // A client program may be a library's user. Other clients only stand in for the users.
+        // A client program may be testing a client library, whose error handling matters. Any other
+        // client only stands in for the system's users.
         let tests_clients = self.options.client_kind.is_program()
             && self.options.requests.is_none()
             && self.options.servers.is_none();
         let is_tested = |link: &&HttpLink| match &link.caller {
-            // A cluster's members often use HTTP only to open their own streams.
+            // Skip the links within one group: a cluster's members often use HTTP only to open
+            // streams of their own protocol.
             Some(_) => link.caller != link.server,
             None => tests_clients,
         };

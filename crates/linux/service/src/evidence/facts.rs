@@ -1,9 +1,15 @@
 //! The facts that a case reports besides its verdict and its checks.
 //!
 //! A campaign counts the cases that have each fact. Those counts decide whether it has checked
-//! enough, and fill its report. See [`sweep`](crate::scenario::sweep) and
-//! [`scenes`](crate::scenario::scenes) for those terms. A *serial run* makes a case's requests one
-//! at a time without faults, and *masks* the values that differ between such runs anyway.
+//! enough, and fill its report.
+//!
+//! - The *sweep* places a fault or a delay at each step of a call: see
+//!   [`sweep`](crate::scenario::sweep).
+//! - A *scene* is the write of a journey before which a case stops replaying the script: see
+//!   [`scenes`](crate::scenario::scenes).
+//! - A *serial run* makes a case's requests one at a time without faults. Values that differ even
+//!   between serial runs, such as ids, are *masked*: left out of comparisons.
+//! - The *heal* is the moment at which all faults end.
 
 use super::error_replies::HttpLink;
 use super::uncounted::UncountedOutput;
@@ -32,9 +38,9 @@ pub enum Fact {
     NoSerialMask,
     /// Further serial runs have shown that this path varies.
     Masked(String),
-    /// The case is from the sweep, and its fault has or has not struck.
+    /// The case is from the sweep. The value is `false` if it has a fault that has not struck.
     Swept(bool),
-    /// An operation with this function failed, and nothing shows whether that is a refusal.
+    /// An operation with this function failed, and nothing shows whether the system refused it.
     UnclearFailure(String),
     /// No result shows that the system has recovered, and no command could ask it.
     UnaskedRecovery,
@@ -88,7 +94,7 @@ pub enum Fact {
     Ignored,
     /// The case has no verdict.
     Undecided,
-    /// A request has left a canceled row.
+    /// A row of the state matches the test's `canceled` setting, so a saga was canceled.
     Canceled,
     /// After a fault, a reply had JSON keys or a `Location` that no serial run gives, and counted
     /// as an unknown outcome.
@@ -109,20 +115,20 @@ pub enum Fact {
     },
     /// The state was read once more, minutes after the heal.
     LateReading,
-    /// A thread of a solo test was preempted.
+    /// A thread was preempted in a test that is its own client.
     Preempted,
     /// A thread was preempted for a long time, because of the fault `pause`.
     LongPreemption,
-    /// A thread was preempted between two instructions.
+    /// A thread was preempted between two instructions, at a breakpoint or after single steps.
     Stepped,
-    /// A thread was preempted between two instructions, after single steps.
+    /// A thread was preempted between two instructions that were reached by single steps.
     SingleStepped,
     /// Threads have passed breakpoints.
     Breakpoints {
         /// The number of different sites, each with its callers.
         places: u32,
     },
-    /// The case is from the plan of schedules.
+    /// The case is from the systematic search of thread schedules.
     Planned,
     /// The breakpoints have used up their budget.
     BreakpointsRanOut,
@@ -138,7 +144,7 @@ pub enum Fact {
         /// How the case has ended. The ledger fills this in.
         result: CaseResult,
     },
-    /// Only successful replies have differed from the serial runs, and the test accepts that.
+    /// The case differs from the serial runs only in successful replies, and the test accepts that.
     RepliesDiffer {
         /// The case's requests, as a signature would have them.
         requests: String,
@@ -160,7 +166,7 @@ pub enum Fact {
     },
     /// A cluster's command has given an output that did not count as a success.
     Uncounted(UncountedOutput),
-    /// A cluster's command has run before the first fault.
+    /// A cluster's command has run before the first fault of the case.
     CalmRuns {
         /// Its key in the file.
         command: String,
@@ -191,7 +197,7 @@ pub enum Fact {
     Invariant {
         /// The invariant's name.
         name: String,
-        /// Whether it has met an earlier claim that could have differed.
+        /// Whether the claim was compared with an earlier one that could have contradicted it.
         is_compared: bool,
     },
     /// The case's failure matches an entry of `ignore` or `--except`.
@@ -210,9 +216,10 @@ pub enum Fact {
 pub enum Variation {
     /// The nodes have tokio's multi-thread runtime, although the test has not chosen a flavor.
     MultiThread,
-    /// The nodes see events late, and their tasks yield at awaits that are ready.
+    /// The nodes see events late, and their tasks yield even at an `await` whose future is ready.
     BusyNode,
-    /// A client's crash counts from its request, and not from the start of its call.
+    /// The delay of a client's crash counts from when it sends its request, and not from the start
+    /// of its call.
     EarlyHangUp,
 }
 
@@ -245,8 +252,8 @@ pub enum CaseResult {
 }
 
 impl Fact {
-    /// Returns whether two facts count as one: they differ at most in their examples, or in the
-    /// counts and line numbers that end a checker's notes.
+    /// Returns whether two unequal facts count as one, because they differ only in their examples,
+    /// or in the counts and line numbers that end a checker's notes.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let subject =
             |text| str::split(text, ' ').take_while(|word| !word.starts_with(char::is_numeric));
@@ -272,7 +279,7 @@ impl Fact {
         }
     }
 
-    /// Describes the assumption, if it is one.
+    /// Returns the text of the assumption that this fact records, if it records one.
     pub(crate) fn assumption(&self) -> Option<String> {
         match self {
             Self::Assumed(text) => Some(text.clone()),

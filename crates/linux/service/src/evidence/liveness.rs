@@ -1,9 +1,10 @@
-//! What the end of a Rust test's case has shown about its servers: whether they still answer, and
+//! The final checks of a Rust test's case, and their results: whether its servers still answer, and
 //! whether they have closed the connections of clients that have left.
 //!
-//! An operation such as a `pop` or a `lock` may rightly wait forever, and only its server knows
-//! that. So a run gives no verdict, but a [`Suspicion`]. The engine then repeats each operation in
-//! question on its own and without faults. One that goes unanswered there too *may wait*.
+//! An operation such as a `pop` or a `lock` may wait forever in a correct server, and one run
+//! cannot distinguish that from a hang. So a run returns a [`Suspicion`] instead of a verdict. The
+//! engine then repeats each operation in question on its own and without faults. An operation that
+//! goes unanswered there too *may wait*, which *excuses* the suspicion.
 
 use crate::options::Options;
 use checkers::Anomaly;
@@ -20,8 +21,10 @@ pub(crate) enum FinalCheck {
 }
 
 impl FinalCheck {
-    /// Returns whether a test has this check. If `ignore` lists all of its failures, it is off:
-    /// each ignored failure would discard the other checks of its case.
+    /// Returns whether a test has this check.
+    ///
+    /// `allow_unchecked` turns it off. So does an entry of `ignore` that matches all of its
+    /// failures, because each ignored failure would discard the other checks of its case.
     pub(crate) fn is_on(self, options: &Options) -> bool {
         let signature = format!("progress / {}", self.class());
         !options.allow_unchecked.contains(&self.name())
@@ -53,12 +56,14 @@ pub(crate) struct Liveness {
     pub(crate) suspicion: Option<Suspicion>,
 }
 
-/// A violation, unless it is excused or passes with more time.
+/// A failed final check. It becomes a violation unless it is excused, or the check passes in a run
+/// with more time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Suspicion {
     pub(crate) anomaly: Anomaly,
     pub(crate) excuse: Excuse,
-    /// The id of one call for each shape of operation that the case has.
+    /// The id of one call for each *shape* of operation that the case has. A shape is the letters
+    /// of an operation's text, so `Put(1)` and `Put(2)` have the same one.
     pub(crate) shapes: Vec<u32>,
     /// The machines that have answered any call.
     pub(crate) servers: Vec<NodeId>,
@@ -67,11 +72,11 @@ pub(crate) struct Suspicion {
 /// What would excuse a suspicion. Calls are given by their ids.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Excuse {
-    /// No excuse is possible: no request is open on the connection that a server has kept.
+    /// No excuse is possible: a server has kept a connection that has no request in progress.
     Nothing,
-    /// A server has answered no operation, so all must be ones that may wait.
+    /// A server has answered no operation. That is excused only if every operation may wait.
     AllWait,
-    /// A server has left these calls unanswered. Some operation must be one that may wait, or make
-    /// one of them wait, as closing a gate does.
+    /// A server has left these calls unanswered. That is excused if any operation may wait on its
+    /// own, or if one of these calls waits after another operation, such as one that closes a gate.
     SomeWait(Vec<u32>),
 }

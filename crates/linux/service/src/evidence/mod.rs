@@ -74,8 +74,11 @@ impl Evidence {
         self.facts = std::mem::take(&mut self.facts).into_iter().map(update).collect();
     }
 
-    /// Says why the pass of a saved case shows nothing. A shrunk case often has no result to check
-    /// even in a system that works, so this also looks at its run without faults.
+    /// Returns the reason why the pass of a saved case proves nothing, if that is so.
+    ///
+    /// A shrunk case often has no result to check even in a system that works. So a case without
+    /// checks counts as vacuous only if it has an unclear failure, or if `control`, its run without
+    /// faults, neither checks anything nor has a success for each kind of operation.
     pub(crate) fn why_vacuous(&self, control: impl FnOnce() -> Self) -> Option<String> {
         let why = self.facts.iter().find_map(|fact| match fact {
             Fact::Unchecked(why) if self.checks.is_empty() => Some(why),
@@ -101,15 +104,15 @@ pub(crate) enum Check {
     Body,
     /// The checker has seen a result that could have been wrong.
     History,
-    /// An `always` assertion was evaluated: by a command of the workload after a machine had
-    /// answered it, or else by anything.
+    /// An `always` assertion was evaluated. With `Some`, a command of the workload evaluated it
+    /// after a machine had answered that command. `None` stands for any other evaluation.
     Assertion(Option<Checker>),
     /// A command of the workload has exited with 0, after a machine had answered.
     Exit(Checker),
-    /// The machines were ready again after the heal, in a test that asks nothing else of them. Or
-    /// they have answered only a repeat of the final command.
+    /// The system has recovered. Either its machines were ready again after the heal, in a test
+    /// that asks nothing else of them, or they have answered a repeat of the final command.
     Recovery,
-    /// A test that is its own client has ended well.
+    /// A test that is its own client has ended successfully.
     End,
 }
 
@@ -144,7 +147,8 @@ pub(crate) struct Totals {
     pub(crate) facts: BTreeMap<Fact, Count>,
     /// For each kind of operation: its attempts, its successes, and the first case to attempt it.
     pub(crate) operations: BTreeMap<String, (u64, u64, Seed)>,
-    /// The cases by what they checked: after each kind of fault, and under `None` at any time.
+    /// The number of cases with each set of checks. The key `Some(hit)` has the checks that
+    /// followed that fault, and the key `None` has all checks of each case.
     pub(crate) checks: BTreeMap<Option<Hit>, BTreeMap<Checks, Count>>,
     /// The latest start of any case's faults, in nanoseconds.
     pub(crate) last_fault: u64,
@@ -157,7 +161,8 @@ impl Totals {
     fn add(&mut self, seed: Seed, evidence: Evidence) {
         let no_cases = Count { cases: 0, seed };
 
-        // Similar facts count as one, once for each case, under the first example of any case.
+        // Facts that are alike share one entry, whose key is the first such fact of any case. A
+        // case counts only once for each entry.
         let mut facts = BTreeSet::new();
         for fact in evidence.facts {
             let known = self.facts.keys().find(|known| known.is_like(&fact));
@@ -202,11 +207,12 @@ impl Totals {
         all.filter(|(checks, _)| checks.iter().any(&selects)).map(|(_, count)| count.cases).sum()
     }
 
-    /// Returns the cases that checked nothing after a fault, if there are any, and the number of
-    /// all cases with that fault. Without a fault, this is about all checks of all cases.
+    /// Returns the cases that checked nothing after the fault `hit`, and the number of all cases
+    /// with that fault. With `None`, returns the cases that checked nothing at all, and the number
+    /// of all cases. The result is `None` if there is no such unchecked case.
     pub(crate) fn unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
-        // A command that judges its results by assertions also exits with 0 if it has no result, so
-        // its exit is no check.
+        // A command that judges its results by assertions also exits with 0 if it has no result to
+        // judge. So if it evaluates an assertion in any case, its exit does not count as a check.
         let asserts = |role| self.checked_by(|check| *check == Check::Assertion(Some(role))) > 0;
         let counts = |check: &Check| !matches!(*check, Check::Exit(role) if asserts(role));
 
@@ -232,7 +238,7 @@ pub(crate) struct Ledger {
     pub(crate) reruns: Arc<AtomicU64>,
 }
 
-/// Counts as one of [`Ledger::reruns`] until it is dropped.
+/// A guard that is counted in [`Ledger::reruns`] until it is dropped.
 pub(crate) struct AnnouncedRerun<'a>(&'a AtomicU64);
 
 impl Drop for AnnouncedRerun<'_> {
@@ -247,7 +253,8 @@ struct Merging {
     totals: Totals,
     /// The index of the next case to add.
     next: u64,
-    /// Whether the campaign's last case has been added. A shard sets this to add none.
+    /// Whether the campaign's last case has been added. A shard sets this from the start, so that
+    /// all its cases stay in `waiting`.
     has_ended: bool,
     /// The cases that have ended, and have not been added.
     waiting: Entries,
@@ -295,8 +302,9 @@ impl Ledger {
         if case.is_ignored
             && let Some(failure) = case.verdict.anomaly()
         {
-            // A case reports one failure, which may hide another. But a reply is reported only if
-            // the state and the recovery are right.
+            // A case reports only one failure, so an ignored one may hide another, and the case
+            // counts as unchecked. The exception is a wrong reply, which is reported only if the
+            // state and the recovery are correct.
             let hides_checks = Rank::of(failure) != Rank::Reply;
             if hides_checks {
                 evidence.facts.insert(Fact::Ignored);

@@ -10,8 +10,9 @@ use crate::scheduler::Target;
 use constants::{Names, lookup};
 use std::net::{IpAddr, SocketAddr};
 
-/// The most bytes of a buffer, and the most strings of an array, that are shown.
+/// The most bytes of a buffer that are shown.
 const MAX_BYTES: usize = 48;
+/// The most strings of an array that are shown.
 const MAX_STRINGS: usize = 32;
 
 /// The type of an argument.
@@ -121,7 +122,7 @@ pub(super) fn target(number: i64, [first, second, ..]: [usize; 6]) -> Target {
         | SYS_ftruncate | SYS_getdents64 | SYS_recvfrom | SYS_recvmsg | SYS_sendto
         | SYS_sendmsg | SYS_accept | SYS_accept4 | SYS_connect | SYS_bind | SYS_listen
         | SYS_shutdown | SYS_getsockopt | SYS_setsockopt => Target::Descriptor(first as i32),
-        // The C library makes `fstat` with this call, and an empty path.
+        // The C library implements `fstat` with these calls and an empty path.
         SYS_newfstatat | SYS_statx if first as i32 >= 0 => Target::Descriptor(first as i32),
         SYS_openat | SYS_newfstatat | SYS_statx | SYS_unlinkat | SYS_renameat2 | SYS_mkdirat => {
             Target::Path(Addr(second))

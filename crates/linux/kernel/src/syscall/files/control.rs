@@ -221,14 +221,15 @@ fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
 }
 
 fn release(call: &mut Call<'_>, lock: &Lock) {
-    // An unlock may end a transaction, which `Effect::epoch` tells the search.
+    // An unlock may end a transaction, so start a new epoch: see `Effect::epoch`.
     *call.kernel.triggers.epochs.entry(call.here).or_default() += 1;
     call.kernel.fs.locks.remove(lock);
     call.kernel.wake_all(Channel::FileLock);
 }
 
 pub(crate) fn ioctl(call: &mut Call<'_>, file: FileId, request: u32, argument: Addr) -> SysResult {
-    // The second byte of a request names its driver. A file on ext4 has none of these.
+    // The second byte of a request names its driver. A file on ext4 has none of these drivers, so
+    // their requests fail with `ENOTTY`.
     const TERMINAL: u32 = b'T' as u32;
     const BLOCK_DEVICE: u32 = 0x12;
     const F2FS: u32 = 0xf5;

@@ -1,8 +1,9 @@
 //! The calls that read and write a file that was opened by a path.
 //!
-//! Most such files are regular ones, whose calls take time and can meet faults. The others are
+//! Most such files are regular ones, whose calls take time and can get faults. The others are
 //! devices, and the special files through which a program talks to the harness: a write to a
-//! *report file* hands lines to the harness, and a read of a *feed* waits for its answer.
+//! *report file* hands lines to the harness, and a read of a *feed* waits for data from the
+//! harness.
 //!
 //! A handler is called again after it has blocked, so `call.progress` keeps it from repeating work.
 
@@ -320,7 +321,8 @@ pub(super) fn store(
     mut bytes: Vec<u8>,
     at: Option<u64>,
 ) -> SysResult {
-    // Only a copy gets here with a report file. `cat` then falls back to `write`.
+    // Only a call that copies between files gets here with a report file. After `EINVAL`, a program
+    // such as `cat` falls back to `write`.
     if call.kernel.programs.reports.files.contains_key(&opened.inode) {
         return fail(libc::EINVAL);
     }

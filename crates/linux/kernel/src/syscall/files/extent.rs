@@ -1,6 +1,6 @@
 //! The calls on a file's position and size, and advice about its cache. None transfers any data.
 //!
-//! A change of the size counts as a write: it takes a write's time, and meets a write's faults.
+//! A change of the size counts as a write: it takes as long, and the same faults can hit it.
 
 use super::data::checked_end;
 use super::sync::{change_file, wait_for_write};
@@ -52,7 +52,7 @@ pub(crate) fn truncate(call: &mut Call<'_>, path: Addr, len: i64) -> SysResult {
     Ok(0)
 }
 
-/// A truncation needs no space, so it works on a full disk.
+/// Handles `ftruncate`. A truncation needs no space, so it works on a full disk.
 pub(crate) fn ftruncate(call: &mut Call<'_>, fd: i32, len: i64) -> SysResult {
     let len = unsigned(len)?;
     with_opened(call, fd, libc::EINVAL, |call, opened| resize(call, opened, len))

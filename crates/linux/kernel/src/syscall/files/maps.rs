@@ -25,7 +25,8 @@ fn pages(call: &Call<'_>, start: Addr, len: usize) -> SysResult<Range<usize>> {
     }
 }
 
-/// Returns the flags for the real `mmap`. Whether pages can be locked depends on the host's limits.
+/// Returns the flags for the real `mmap`. They omit `MAP_LOCKED`, because its success would depend
+/// on the host's limits.
 pub(crate) fn host_flags(flags: i32) -> i32 {
     let modeled = MMAP.bits(|decision| decision == Decision::Modeled);
     flags & (modeled | libc::MAP_TYPE) & !MAP_LOCKED
@@ -50,7 +51,8 @@ pub(crate) fn mmap(
         call.check_lockable(len, libc::EAGAIN)?;
     }
     if flags & MAP_HUGETLB != 0 {
-        // Only a file of `hugetlbfs` could have huge pages.
+        // Only a file on `hugetlbfs` could have huge pages, so a map of any file fails with
+        // `EINVAL`.
         check_flags(!flags & MAP_ANONYMOUS, 0)?;
         MMAP.decide(MAP_HUGETLB)?;
     }
@@ -191,7 +193,8 @@ fn punch_holes(call: &mut Call<'_>, addresses: Range<usize>) -> SysResult {
     call.memory.check_mapped(Addr(addresses.start), addresses.len()).map(|()| 0)
 }
 
-/// `MS_SYNC` is an `fdatasync` of the range. The other flags do nothing on Linux.
+/// Handles `msync`. `MS_SYNC` acts as an `fdatasync` of the range. The other flags do nothing on
+/// Linux.
 pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) -> SysResult {
     check_flags(flags, libc::MS_ASYNC | libc::MS_SYNC | libc::MS_INVALIDATE)?;
     let addresses = pages(call, address, len)?;
@@ -272,7 +275,7 @@ pub(crate) fn mlockall(call: &mut Call<'_>, flags: i32) -> SysResult {
         return fail(libc::EINVAL);
     }
     call.check_lockable(0, libc::ENOMEM)?;
-    // A closure shares its address space with the other machines.
+    // A closure shares its address space with the other machines, so only a program's is locked.
     if let Some(pid) = call.kernel.current() {
         call.kernel.fs.maps.lock(pid).future = flags & libc::MCL_FUTURE != 0;
         if flags & libc::MCL_CURRENT != 0 {

@@ -16,8 +16,9 @@ use world::parts::Syscall;
 /// How long a write to a disk takes, in nanoseconds. The writing process can crash meanwhile.
 const WRITE_TIME: u64 = 20_000;
 
-/// The values of a `fallible` argument: whether a sync's caller can report an injected error.
+/// The value of a `fallible` argument for a call that can report an injected error.
 pub(super) const FALLIBLE: bool = true;
+/// The value of a `fallible` argument for `sync`, which cannot report an error.
 const INFALLIBLE: bool = false;
 
 pub(crate) fn fsync(call: &mut Call<'_>, fd: i32) -> SysResult {
@@ -64,7 +65,7 @@ pub(crate) fn sync(call: &mut Call<'_>) -> SysResult {
     Ok(0)
 }
 
-/// As its man page warns, this call makes nothing durable.
+/// Handles `sync_file_range`, which makes nothing durable, as its man page warns.
 pub(crate) fn sync_file_range(
     call: &mut Call<'_>,
     fd: i32,
@@ -77,7 +78,7 @@ pub(crate) fn sync_file_range(
         | libc::SYNC_FILE_RANGE_WRITE
         | libc::SYNC_FILE_RANGE_WAIT_AFTER;
     check_flags(flags, known as i32)?;
-    // None of the three may be negative.
+    // The offset, the length and their sum must not be negative.
     unsigned(offset | len | offset.wrapping_add(len))?;
     match call.kernel.fs[opened.inode].body {
         Body::Device(_) => fail(libc::ESPIPE),
@@ -85,8 +86,8 @@ pub(crate) fn sync_file_range(
     }
 }
 
-/// Syncs an open file. This also fails if a sync of the same inode through another open file
-/// description has failed since this one was last synced.
+/// Syncs an open file. This also fails if the inode has had a failed sync through another open file
+/// description, and this description has not reported that failure yet.
 pub(super) fn sync_opened(
     call: &mut Call<'_>,
     opened: Opened,

@@ -88,14 +88,15 @@ impl Kernel {
         let Pending { number, arguments, preemptible, is_linking, .. } = *pending;
         if !is_linking {
             let Thread { machine, ordinal, .. } = self.scheduler.threads[thread];
-            // Python lists its script's directory, where an unrelated file must not change the run.
+            // Log only whether `getdents64` has returned entries, and not their size. Python lists
+            // its script's directory, where an unrelated file must not change the run.
             let result = if number == libc::SYS_getdents64 { value.min(1) } else { value };
             let call = ProgramCall { at: self.now, machine, thread: ordinal, number, result };
             self.programs.calls.push(call);
         }
         self.finish_call(thread, value, signal)?;
 
-        // The value of a restarted call is one of its registers, and no error.
+        // If a signal restarts the call, `value` is a restored register and not an error code.
         let is_broken_pipe = signal.is_none() && value == -i64::from(libc::EPIPE);
         if is_broken_pipe && interrupts::raises_sigpipe(number, arguments) {
             let pid = self.programs.task(thread).pid;
@@ -108,8 +109,11 @@ impl Kernel {
         Ok(Turn::ends_if(preemptible && self.preempt(thread, AFTER)))
     }
 
-    /// Suspends a thread that keeps retrying a call for which it has no descriptor. Computing takes
-    /// no virtual time, so nothing would otherwise get to close one. Returns whether it has.
+    /// Suspends a thread whose calls keep failing with `EMFILE`, and returns whether it has done
+    /// so.
+    ///
+    /// Computing takes no virtual time, so without this delay nothing else would get to close a
+    /// descriptor.
     fn throttle_retries(&mut self, thread: ThreadId, number: i64, result: i64) -> bool {
         const FREE_RETRIES: u32 = 50;
         const DELAY_NS: u64 = 20_000_000;
@@ -165,7 +169,8 @@ impl Kernel {
             return unsupported(format!("this use of {}", syscall::name(number)));
         }
         let mut args = args;
-        // The host may be too old for this advice, and its pages are never locked.
+        // The host may be too old for `MADV_DONTNEED_LOCKED`. The real pages are never locked, so
+        // `MADV_DONTNEED` has the same effect.
         if number == SYS_madvise && args[2] as i32 == flags::MADV_DONTNEED_LOCKED {
             args[2] = flags::MADV_DONTNEED as usize;
         }

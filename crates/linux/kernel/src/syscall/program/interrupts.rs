@@ -6,7 +6,8 @@ use crate::syscall::Call;
 use crate::syscall::table::numbers as nr;
 use libc::{EINTR, MSG_NOSIGNAL, SA_RESTART, TIMER_ABSTIME};
 
-/// The calls that a handler always interrupts, besides those that [`ends_at_stop`] lists.
+/// The calls that fail with `EINTR` after a signal handler even with `SA_RESTART`, besides those
+/// that [`ends_at_stop`] lists.
 const NEVER_RESTARTED: [i64; 7] = [
     nr::SYS_io_pgetevents,
     nr::SYS_poll,
@@ -71,7 +72,7 @@ pub(crate) fn cancel(
         return Ok(call.task().registers.restart_call());
     };
 
-    // Some calls write the remaining time back, each to another of its arguments.
+    // Some calls write the remaining time back. The argument that receives it depends on the call.
     let memory = call.memory;
     let left = Timespec::from_nanos(nanos);
     match (number, arguments.map(Addr)) {

@@ -48,7 +48,8 @@ pub(crate) fn semget(call: &mut Call<'_>, key: i32, count: i32, flags: i32) -> S
     }
     let has = |wanted| flags & wanted == wanted;
     let mode = flags as u32 & PERMISSIONS;
-    // A permission that the caller asks for in any of the three classes is needed for the owner.
+    // If the caller asks for a permission for the owner, the group or others, the set must grant it
+    // to its owner.
     let needed = (mode | mode << 3 | mode << 6) & 0o700;
 
     let sets = &call.kernel.programs.semaphores.sets;
@@ -190,7 +191,7 @@ fn checked(value: i32, pid: i32) -> SysResult<Semaphore> {
     if (0..=MAX_VALUE).contains(&value) { Ok(Semaphore::new(value, pid)) } else { fail(ERANGE) }
 }
 
-/// Answers a question about one semaphore.
+/// Handles `GETVAL`, `GETPID`, `GETNCNT` and `GETZCNT` for the semaphore at `index`.
 fn inspect(set: &Set, index: usize, command: i32) -> SysResult {
     let Some(semaphore) = set.semaphores.get(index) else { return fail(EINVAL) };
     let blocked = set.waiters.iter().filter_map(|(_, all)| set.first_blocked(all).ok()?);

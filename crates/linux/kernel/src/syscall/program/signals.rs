@@ -69,8 +69,8 @@ pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
     if id == INIT
         && let Some(child) = call.pids().child_of_init()
     {
-        // A container's `docker-init` forwards signals to its child. It cannot catch the first two,
-        // and handles the third itself.
+        // A container's `docker-init` forwards signals to its child. It cannot catch `SIGKILL` or
+        // `SIGSTOP`, and handles `SIGCHLD` itself.
         let is_dropped = [libc::SIGKILL, libc::SIGSTOP, libc::SIGCHLD].contains(&signal);
         return kill(call, child, if is_dropped { 0 } else { signal });
     }
@@ -129,7 +129,8 @@ pub(crate) fn sigqueueinfo(call: &mut Call<'_>, id: Pid, signal: i32, info: Addr
     Ok(0)
 }
 
-/// Reads the caller's description of a signal. It may pose as the kernel only towards itself.
+/// Reads the `siginfo_t` that the caller supplies. A code that claims to come from the kernel,
+/// `kill` or `tkill` is allowed only if the caller signals itself.
 fn read_info(call: &mut Call<'_>, target: Pid, signal: i32, info: Addr) -> SysResult<Info> {
     let info = Info { signal, ..call.memory.get(info)? };
     match info.code {

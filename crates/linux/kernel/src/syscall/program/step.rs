@@ -1,8 +1,9 @@
 //! Runs a program's thread, from one trap to the next.
 //!
 //! A program's real thread runs only while the simulation waits for it. A *trap* is whatever stops
-//! it again: a system call, a fault, a breakpoint, a drawn instruction, or a loop that spins. This
-//! file decides what each trap means, and `attempt` carries out the system calls.
+//! it again: a system call, a fault, a breakpoint, an instruction that was chosen for a preemption,
+//! or a loop that spins. This file decides what each trap means, and `attempt` carries out the
+//! system calls.
 
 use crate::descriptor::Kind;
 use crate::errno::{Stop, SysResult, unsupported};
@@ -167,7 +168,8 @@ impl Kernel {
         self.start_call(thread, call)
     }
 
-    /// Attempts a new call, unless its machine's gate or a preemption holds the thread before it.
+    /// Attempts a new call, unless the thread is preempted before it, or its machine is *gated*:
+    /// set to pause at the first call that may reach another machine.
     fn start_call(&mut self, thread: ThreadId, call: Box<Pending>) -> SysResult<Turn> {
         self.count_thread_exit(thread, &call);
         let is_gated = self.stop_at_gate(thread, &call);
@@ -181,8 +183,10 @@ impl Kernel {
         self.attempt_call(thread, call)
     }
 
-    /// Returns whether a call reads or closes a table of mounts. Libraries read those as they
-    /// start. That takes no time, so that saved cases from kernels without the tables still fit.
+    /// Returns whether a call reads or closes a mount table, as libraries do when they start.
+    ///
+    /// Such calls take no virtual time, so that cases which were saved before the simulated kernel
+    /// had mount tables keep their timing.
     fn reads_mount_table(&mut self, number: i64, fd: i32) -> bool {
         let calls = [libc::SYS_read, libc::SYS_fstat, libc::SYS_newfstatat, libc::SYS_close];
         if !calls.contains(&number) {

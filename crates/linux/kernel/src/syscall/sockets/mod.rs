@@ -32,7 +32,8 @@ plain! {
 }
 
 impl Credentials {
-    /// Describes a process. A `pid` of 0 stands for none, whose user and group are `missing`.
+    /// Returns the credentials of a process. A `pid` of 0 means no process, and then `missing` is
+    /// used as both the user id and the group id.
     fn of(kernel: &Kernel, pid: Pid, missing: i32) -> Self {
         let own = kernel.credentials_of(pid);
         let [uid, gid] =

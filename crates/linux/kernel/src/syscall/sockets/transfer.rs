@@ -137,7 +137,8 @@ fn send(
     check_send_flags(open.socket, flags)?;
     match open.socket {
         Socket::Netlink(id) => {
-            /// The part of the send buffer that Linux keeps from a netlink message.
+            /// The bytes of the send buffer that Linux reserves, and that a netlink message cannot
+            /// use.
             const RESERVED: usize = 32;
             let capacity = call.kernel.net.common(open.socket).options.send_buffer;
             if payload.len() > capacity.unwrap_or(DEFAULT_BUFFER) - RESERVED {
@@ -245,7 +246,8 @@ fn receive(
     flags: i32,
 ) -> SysResult<Receipt> {
     let is_inet = matches!(open.socket, Socket::Tcp(_) | Socket::Udp(_));
-    // There is never urgent data. UDP ignores the flag, as all sockets do with flags not used here.
+    // The simulation never has urgent data, so `MSG_OOB` fails. UDP ignores that flag. All sockets
+    // ignore the flags that this file does not mention.
     if flags & libc::MSG_OOB != 0 && !matches!(open.socket, Socket::Udp(_)) {
         let is_listening = call.kernel.net.is_listening(open.socket);
         let errno = if is_listening { libc::ENOTCONN } else { libc::EINVAL };
@@ -306,7 +308,7 @@ fn receive_stream(
                 }
             };
 
-        // The end of the stream completes a read too, and so do descriptors.
+        // The end of the stream also completes a read, as does the arrival of passed descriptors.
         let count = received.bytes.len();
         let rights = &received.ancillary.rights;
         let mut is_complete = count == 0 || done + count >= target || !rights.is_empty();

@@ -1,8 +1,12 @@
 //! Finds the statements of a failing run whose results differ from those of a serial run.
 //!
-//! If two requests both get `0 rows` from a `SELECT`, and one after the other they get `0 rows` and
-//! `1 row`, that statement explains the race, and the story must show it. Finding it takes one more
-//! run, so this happens only when a story is told. No verdict depends on it.
+//! A *serial run* makes the same requests one at a time and without faults. For example, two
+//! concurrent requests both get `0 rows` from a `SELECT`, but in the serial run they get `0 rows`
+//! and `1 row`. That statement explains the race, so the report must show it.
+//!
+//! Finding it takes one more run, so this happens only for a report. No verdict depends on it. Only
+//! statements before the failing run's *horizon* count, because later events cannot have caused the
+//! failure.
 
 use crate::engine::controls::control_request;
 use crate::engine::processes::{Processes, ask};
@@ -13,7 +17,8 @@ use history::requests::{Entry, Serial};
 use std::collections::BTreeMap;
 use world::parts::nanos;
 
-/// A word with a digit and this many characters is probably an id or a time, which differs anyway.
+/// A word with a digit and at least this many characters is probably an id or a time. Those differ
+/// between any two runs, so the comparison ignores them.
 const MIN_GENERATED_LEN: usize = 8;
 
 impl Processes {
@@ -60,8 +65,9 @@ impl Processes {
     }
 }
 
-/// Returns whether an exchange is an answered statement that a request may have caused. The two
-/// runs read the state at different points, so those readings are left out.
+/// Returns whether an exchange is an answered statement that a request may have caused. Statements
+/// that the test sends to read the state are excluded, because the two runs read it at different
+/// points.
 fn is_work(exchange: &Exchange, log: &[Entry]) -> bool {
     let mut started = log.iter().filter(|entry| nanos(entry.start) <= exchange.sent_at).peekable();
     let is_open_reading =
@@ -73,7 +79,8 @@ fn is_work(exchange: &Exchange, log: &[Entry]) -> bool {
         && !started.any(is_open_reading)
 }
 
-/// For each statement and each of its results, how much more often the failing run has it.
+/// For each statement and each of its results: its count in the failing run minus its count in the
+/// serial run.
 #[derive(Default)]
 struct Surplus(BTreeMap<String, BTreeMap<String, i32>>);
 
@@ -83,8 +90,9 @@ impl Surplus {
         *results.entry(result(exchange)).or_default() += count;
     }
 
-    /// Returns whether a result has taken the place of another. A poll that only runs more often
-    /// has a surplus too, but then no result is missing.
+    /// Returns whether an exchange's result is more frequent in the failing run, while another
+    /// result of its statement is less frequent. The second condition excludes a poll that merely
+    /// runs more often.
     fn differs(&self, exchange: &Exchange) -> bool {
         self.0.get(&without_generated(&exchange.request)).is_some_and(|results| {
             results.get(&result(exchange)) > Some(&0) && results.values().any(|count| *count < 0)

@@ -1,10 +1,14 @@
 //! Names the bug behind a failing case of `[requests]`, as in `wrong state / mute + mute / race`.
 //!
-//! Users accept a finding by its name. So all cases of one bug should share it, whatever else
-//! happens in them, and another bug should get another. It takes two steps:
+//! Users accept a finding by its name. So all cases of one bug should get the same name, whatever
+//! else happens in them, and another bug should get a different one.
 //!
-//! 1. *Reduce* the case: leave out its faults, and each call, as long as similar [`Damage`]
-//!    remains. That removes a *bystander*, such as a correct request that only met a crash.
+//! A case fails if it matches no *serial run*, which makes its requests one at a time and without
+//! faults. Its [`Damage`] says which results differ. A case is either random or *swept*: planned
+//! with a fault or a *hold*, an injected delay, at one step of a request. Naming takes two steps:
+//!
+//! 1. *Reduce* the case: leave out its faults, and each call, as long as similar damage remains.
+//!    That removes unrelated parts, such as a correct request that was only hit by a crash.
 //! 2. In a random case, every removal shifts the timing, so needless parts can remain: a pause may
 //!    only make two requests overlap. Such a case takes the name of its *stand-in*, a swept case
 //!    that does the same damage with no other requests. The report shows that simpler case.
@@ -59,8 +63,10 @@ impl Failure {
             requests.extend(copies.iter().take(MAX_COPIES).cloned());
         }
 
-        // A stall that only lets another request overtake finds the same bugs as a short hold. Such
-        // a case has an anchor that places nothing, which is the stall, and one that places a call.
+        // A *stall* holds a message until its sender gives up, and normally counts as a fault. But
+        // if no request ends with an unknown outcome, the stall has only let another request
+        // overtake, as a short hold does, so the bug is a race. In such a case, the stall is the
+        // anchor that places nothing, and another anchor places the overtaking call.
         let is_overtaken = !has_faults(&self.case)
             && !self.damage.has_unknown_outcome
             && anchors::of(&self.case).any(|anchor| anchor.places.is_none())
@@ -87,7 +93,8 @@ impl Name {
         anomaly.place = place.into();
         add_alias(anomaly, &Anomaly { place: former.into(), ..anomaly.clone() });
 
-        // The same requests may have a worse bug, which the signature alone would hide.
+        // The same requests may also have a worse bug, which an `ignore` entry with only the
+        // signature would hide. So the suggested entry also lists the keys that differ.
         let mut entry = format!("signature = {}", toml::Value::from(anomaly.signature()));
         if let Some(keys) = difference::all_keys(&anomaly.message) {
             entry += &format!(", differs = {}", toml::Value::from(keys));
@@ -122,11 +129,12 @@ impl Processes {
         let case = self.stand_in(&self.reduce(self.failure_of(case)?))?.case;
         let text = toml::to_string(&case).ok()?;
 
-        // Shrinking begins with this very run.
+        // Cache this run, because shrinking begins with the same one.
         let run = || self.run_variant(&text, Course::Planned, Detail::Data);
         let outcome = self.recorded(&text, Detail::Data, run).outcome;
 
-        // An entry of `ignore` with a message may cover the stand-in, but not the finding.
+        // Keep the finding's own case if the stand-in fails differently or is ignored. An entry of
+        // `ignore` that quotes a message may match the stand-in although it misses the finding.
         let anomaly = outcome.verdict.anomaly()?.clone();
         if anomaly.signature() != finding.anomaly.signature() || self.ignores(&anomaly) {
             return None;
@@ -198,8 +206,10 @@ impl Processes {
                 continue;
             }
 
-            // A stand-in must explain the case with less. Otherwise a request that is half done
-            // would hide the loss of the same request after its acknowledgement.
+            // A stand-in must have the same name, or else cover all of the damage with less:
+            // without a fault, or with fewer requests. Otherwise a swept case that leaves a request
+            // half done would hide another bug, in which the same request is lost after its
+            // acknowledgement.
             let name = self.reduce(swept.clone()).name();
             let needs_less = if name.needs_fault == own.needs_fault {
                 name.requests.len() < own.requests.len()
@@ -214,7 +224,8 @@ impl Processes {
         None
     }
 
-    /// Lists the swept cases that have no more than a random one, the likeliest first.
+    /// Lists the swept cases whose requests all occur in a random case, the likeliest stand-ins
+    /// first.
     fn candidates(&self, random: &Failure) -> Vec<ServiceCase> {
         let Some(service) = self.service.get().and_then(Weak::upgrade) else { return Vec::new() };
         let available = requests_of(&random.case);
@@ -225,7 +236,9 @@ impl Processes {
         races.truncate(MAX_CANDIDATES);
         faults.truncate(if random.damage.follows_fault { MAX_CANDIDATES } else { 0 });
 
-        // A fault that has failed no request has probably only changed the timing.
+        // Try the swept faults first only if a request has had an unknown outcome, and more than
+        // replies are wrong. A fault that has failed no request has probably only changed the
+        // timing.
         if random.damage.has_unknown_outcome && random.damage.kind != DamageKind::Reply {
             [faults, races].concat()
         } else {

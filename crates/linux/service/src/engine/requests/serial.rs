@@ -2,6 +2,10 @@
 //!
 //! A *serial run* has no faults, and makes one request at a time. A judge needs dozens of them, so
 //! they continue from the snapshot of a *start*: the time in which the machines get ready.
+//!
+//! A *patient run* repeats a case with more time for its state to settle before that is read. A
+//! case's *damage* says which of its results differ from the serial runs. The *sweep* is the
+//! systematic search, which places a fault or a delay at each step of a request.
 
 use super::judging::{Judge, Rehearsals, Ruling, Run, Runs};
 use crate::engine::controls::{case_as_run, idle};
@@ -34,9 +38,9 @@ struct CaseRuns<'a> {
     /// The request for the case itself, and its result once the judge has asked for it.
     request: Request,
     ran: OnceCell<Ran>,
-    /// Its run with more time, without events.
+    /// The case's patient run, without events.
     patient: OnceCell<Ran>,
-    /// The case in its canonical form, under which the engine remembers that run.
+    /// The case's canonical text, under which the engine caches the patient run.
     text: String,
     /// The case without calls and faults, from which serial runs derive, and the request for it.
     idle: ServiceCase,
@@ -47,13 +51,15 @@ struct CaseRuns<'a> {
 
 impl<'a> CaseRuns<'a> {
     fn new(engine: &'a Processes, request: Request, case: &ServiceCase) -> Self {
-        // Only a start with a seed is shared. Serial runs from any other would be too slow.
+        // Only a start with a seed is shared. Serial runs from any other would be too slow, so they
+        // use the test's usual start instead.
         let mut shared = case.clone();
         Settings::update(&mut shared.nodes, |settings| {
             let shared_start = settings.start.filter(|start| start.seed.is_some());
             settings.start = shared_start.or(engine.usual_start);
 
-            // A service that races its dependency at the start is no model of correct behavior.
+            // Serial runs define correct behavior, so no service may race its dependency at the
+            // start.
             settings.eager = false;
         });
 
@@ -100,9 +106,10 @@ impl<'a> CaseRuns<'a> {
         let later = ruling.later.as_ref()?;
         let first = ruling.verdict.anomaly()?;
 
-        // An entry of `ignore` may quote a text that only the first run's message has.
-        // But an accepted reply must not hide a state that goes wrong later, and an entry that
-        // lists its keys must cover those of the later run.
+        // If an entry of `ignore` accepts the first run's failure, report that one: the entry may
+        // quote a text that only its message has. There are two exceptions. An accepted wrong reply
+        // must not hide a state that goes wrong later. And an entry that lists the keys that may
+        // differ must be matched against the later run's keys.
         let hides_worse = Rank::of(first) == Rank::Reply && Rank::of(&later.anomaly) < Rank::Reply;
         let is_accepted = self.engine.options.ignore.iter().any(|(signature, text)| {
             !is_limited_to_keys(text) && matches_pattern(first, &pattern(signature, text))
@@ -116,7 +123,7 @@ impl<'a> CaseRuns<'a> {
             let attempt = self.patient_attempt(&later.error_shapes);
             ran = self.engine.run_once(Request { attempt, ..self.request.clone() });
         }
-        // A run that was cut short, as by its deadline, has no story of that failure.
+        // A run that was cut short, for example by its deadline, cannot show the later failure.
         if !ran.outcome.verdict.holds() {
             return None;
         }
@@ -152,11 +159,13 @@ impl<'a> CaseRuns<'a> {
 
     /// Makes a serial run as a *control*: a run without faults, which the engine remembers.
     fn run_serially(&self, serial: &Serial) -> Ran {
-        // Each variant has other random numbers, which shows the judge what is generated.
+        // Each variant has its own seed. Values that differ between the variants are generated
+        // ones, such as ids, which the judge must not compare.
         let mut case = self.idle.clone();
         case.seed = Seed(case.seed.0.wrapping_add(serial.variant.into()));
 
-        // The later variants share one other start, because each start boots all machines.
+        // Variants from `OTHER_START` on share a second start, which reveals values that are fixed
+        // at boot. They get only one, because each start boots all machines.
         if serial.variant >= OTHER_START {
             Settings::update(&mut case.nodes, |settings| {
                 settings.date_delay_s = Some(OTHER_START_DELAY.as_secs());
@@ -250,8 +259,8 @@ impl Processes {
         Some(CaseRuns::new(self, request, &parse_case(case).ok()?).idle_request)
     }
 
-    /// Makes a patient run, unless it was one of the last few. Naming, shrinking and the story all
-    /// judge the same case.
+    /// Makes a patient run, unless it is among the last few, which are cached. Naming, shrinking
+    /// and the report all judge the same case.
     fn patient_run(&self, request: Request) -> Ran {
         let key = Request { snapshots: None, ..request.clone() };
         if let Some((_, ran)) = self.memory().patient_runs.iter().find(|(known, _)| *known == key) {
@@ -259,7 +268,8 @@ impl Processes {
         }
 
         let ran = self.run_once(request);
-        // A run that has not reached its end may have met a busy host.
+        // Cache only a run that has reached its end. Any other may have been cut short by a busy
+        // host.
         if ran.outcome.verdict.holds() {
             let recent = &mut self.memory().patient_runs;
             recent.insert(0, (key, ran.clone()));
@@ -288,9 +298,10 @@ impl Processes {
         let runs = CaseRuns::new(self, request.clone(), case);
         let mut ruling = match judge.judge(&runs) {
             Ok(ruling) => ruling,
-            // No case can be judged, so a search need not run this one.
+            // The judge cannot decide any case of this test, so a search need not run this one.
             Err(Verdict::Unknown(why)) if !self.limits.loud => return Outcome::unknown(why).into(),
-            // A failure, or a case that the user watches, runs for the output that explains it.
+            // Run the case anyway if it has failed or the user is watching it, to get the output
+            // that explains the verdict.
             Err(verdict) => {
                 let mut ran = runs.into_ran();
                 ran.outcome.verdict = ran.outcome.verdict.and(verdict);
@@ -298,7 +309,7 @@ impl Processes {
             }
         };
 
-        // Naming other failures may need this case, and then need not run it again.
+        // Cache the damage, because naming another failure may need this case's.
         let is_plain = request.course == Course::Planned && request.attempt == Attempt::default();
         if is_plain && (ruling.damage.is_some() || sweep::has(case)) {
             self.remember_damage(case, &ruling);
@@ -327,10 +338,10 @@ impl Processes {
         ran
     }
 
-    /// Returns a fact for each request that has failed, if the case has had no fault.
+    /// Returns a fact for each request with an unknown outcome, if the case has had no fault.
     ///
-    /// The judge accepts a 500 that leaves a correct state. But if a race alone causes it, such as
-    /// two inserts of one key, users will meet it too.
+    /// The judge accepts a 500 that leaves a correct state. But if a race alone causes the error,
+    /// as with two inserts of one key, real users will get it too, so the report mentions it.
     fn failures_without_fault(&self, log: &[Entry]) -> Vec<Fact> {
         let Some(declared) = self.options.requests else { return Vec::new() };
         if log.iter().any(|entry| entry.reply.follows_fault) {

@@ -98,7 +98,8 @@ impl<'a> Attempts<'a> {
             return Poll::Ready(Err(self.unknown.take().map_or(refused, Failure::Info)));
         }
 
-        // The thread that sleeps until a repeat wakes the tasks that wait for the run.
+        // Each pending repeat has a sleeping thread that notifies the run when the repeat is due:
+        // see `schedule_repeats`. So wait for that notification.
         if self.repeats.is_empty() { Poll::Pending } else { self.shared.wait(cx) }
     }
 
@@ -189,7 +190,7 @@ impl Stragglers {
 }
 
 impl SharedRun {
-    /// Returns what a client's code is told for a call to a server.
+    /// Returns the `Client` that the test's client code gets for a call to a server.
     pub(in crate::execution) fn client_for(&self, id: u16, server: NodeId) -> Client {
         let topology = &self.state().topology;
         let servers = topology.nodes().map(|node| topology.address(node)).collect();

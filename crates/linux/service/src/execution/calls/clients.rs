@@ -31,12 +31,13 @@ pub(in crate::execution) const HEALS_FIRST: &str = "the test's body waits for `h
 /// The reason why a call that has timed out has no answer.
 pub(in crate::execution) const NO_ANSWER: &str = "no answer in time";
 
-/// An error counts as a reply if its client has read data this many nanoseconds before. That is
-/// longer than a preemption.
+/// An error counts as the server's reply if the client has received data at most this many
+/// nanoseconds before it. That is longer than a preemption.
 const REPLY_TIME: u64 = 5_000_000;
-/// A call without a reply has hung if it has lasted this many nanoseconds.
+/// A call without a reply counts as hung if it has lasted at least this many nanoseconds.
 const HANG_TIME: u64 = 500_000_000;
-/// The shortest time between two looks for a request that another task of a client sends.
+/// The shortest interval between two checks of whether a client has sent its request. This needs
+/// polling, because another task of the client may send it.
 const SEND_POLL: Duration = Duration::from_millis(1);
 
 /// A fault that crashes a client during a call.
@@ -50,11 +51,11 @@ struct ClientCrash {
 /// How a call has ended, as far as that shows whether its server works.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::execution) enum Ending {
-    /// With a result, or with an error that is a reply.
+    /// The call got a result, or an error that the server sent.
     Answered,
-    /// With another error, and soon, as when its connection is refused.
+    /// The call failed quickly without a reply, as when its connection is refused.
     Failed,
-    /// With such an error after a long wait, as by a timeout.
+    /// The call failed without a reply after a long wait, as at a timeout.
     Hung,
 }
 
@@ -80,7 +81,7 @@ async fn after_request(start: u64, delay: Duration) {
     let has_sent = || last_send().is_some_and(|at| at >= start);
 
     while !has_sent() {
-        // A connection can take seconds, so the looks become rarer.
+        // Connecting can take seconds, so poll less often the longer the wait lasts.
         let waited = Duration::from_nanos(kernel::now() - start);
         let mut pause = pin!(sleep(SEND_POLL.max(waited / 8)));
         poll_fn(|cx| if has_sent() { Poll::Ready(()) } else { pause.as_mut().poll(cx) }).await;
@@ -215,7 +216,7 @@ impl SharedRun {
         let Some(ClientCrash { fault, after }) = crash else {
             return timeout(give_up, outcome).await.ok();
         };
-        // The delay counts from the start of the call, or with this setting from its request.
+        // The delay counts from the start of the call, or with `hangs_up_early` from its request.
         if !self.state().input.settings().hangs_up_early {
             return timeout(after, outcome).await.ok();
         }
@@ -268,7 +269,8 @@ impl SharedRun {
         state.catch_up();
         state.trace.latest_call = Some(call.id);
         control::restart_packet_counts();
-        // Removing a call then leaves the timing of its client's other calls unchanged.
+        // Key the random draws of the client's links by this call. Removing a call then leaves the
+        // timing of the client's other calls unchanged.
         if let Some(client) = state.topology.clients().get(usize::from(call.client))
             && state.input.settings().exact_calls
         {
@@ -310,7 +312,7 @@ impl SharedRun {
         } else {
             state.clients.count_error(&text);
         }
-        // An operation whose outcome is unknown stays open, so its process can have no other.
+        // An operation whose outcome is unknown stays open, so the client needs a new process id.
         let next = if matches!(what, What::Info) { state.clients.new_process() } else { process };
 
         let node = state.topology.client(call.client);

@@ -76,7 +76,8 @@ impl CallsHandle<'_> {
     pub async fn plan_request(self, client: Option<u16>) -> Written {
         let request = self.driver.reports().read_from(client, PLAN).await;
 
-        // The body has no calls in the case, so its reads say nothing about removing them.
+        // The body has no calls in the case, so only a client's read shows that calls are
+        // independent.
         self.shared.state().driven.reads_plan |= client.is_some();
         request
     }
@@ -115,8 +116,8 @@ impl CallsHandle<'_> {
         state.input.options.servers.map_or_else(Vec::new, |group| state.topology.named(group))
     }
 
-    /// Returns whether the commands that replace a client are sampled on every server. Older cases
-    /// have one sample, and the times of their faults depend on that.
+    /// Returns whether the commands that stand in for a client program are tried on every server.
+    /// Older cases try them only once, and the times of their faults depend on that.
     pub fn samples_every_server(self) -> bool {
         self.shared.state().input.follows(Rule::SamplesEveryServer)
     }

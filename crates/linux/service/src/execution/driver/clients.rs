@@ -61,8 +61,8 @@ impl ClientsHandle<'_> {
     /// Calls `run` with each client's quota to run the clients, and returns the quotas. Faults
     /// begin now, or at [`end_start`](Self::end_start) if the start is shared.
     ///
-    /// `most` is the largest number of clients. The first run uses that many, and never returns.
-    /// It ends with `rehearse`, whose time does not count.
+    /// `most` is the largest number of clients. The first run uses that many, and never returns. It
+    /// awaits `rehearse` last, and excludes that time from its measurements.
     pub async fn run(
         self,
         most: u16,
@@ -138,8 +138,8 @@ impl ClientsHandle<'_> {
         quotas
     }
 
-    /// Ends a shared start, once each client has exited or needs its case. The function that
-    /// [`run`](Self::run) calls must await this beside them.
+    /// Ends a shared start, once each client has exited or needs its case. The function passed to
+    /// [`run`](Self::run) must await this concurrently with the clients.
     pub async fn end_start(self) {
         if !self.is_loading() {
             return;
@@ -186,11 +186,13 @@ impl ClientsHandle<'_> {
     fn has_worked(self, client: u16) -> bool {
         let machine = self.driver.machine(Some(client));
 
-        // A client that has exited, or sleeps, may never ask for anything that its case decides.
+        // A client that has only loaded is now blocked until the harness gives it its case. One
+        // that has exited or is sleeping may never ask for its case, so it counts as having worked.
         let needs_case = self.is_running(client) && control::awaits_harness(machine);
 
-        // Threads that have finished may have raced. Those of a runtime such as Go's stay, and a
-        // single one is usually a lookup of a name, as in curl.
+        // A finished thread counts as work if the client has started several, because they may have
+        // raced. The threads of a runtime such as Go's do not finish. A client with only one extra
+        // thread usually needs it for a DNS lookup, as curl does.
         !needs_case || control::has_finished_worker(machine)
     }
 
@@ -219,7 +221,8 @@ impl ClientsHandle<'_> {
         control::gate(self.driver.machine(Some(client)), is_closed);
     }
 
-    /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].
+    /// Measures the system calls of the idle machines, and returns how long they could idle within
+    /// the budget of [`IDLE_CALLS`].
     async fn idle_limit(self) -> Duration {
         const SAMPLE: Duration = Duration::from_secs(2);
         let has_failed = self.shared.state().findings.has_verdict();

@@ -32,7 +32,7 @@ pub struct Recorded {
 
 /// The traffic of one connection, as its client has seen it.
 pub struct Transcript {
-    /// Identifies it, as in [`Sent`](super::Sent).
+    /// The connection's id, as in [`Sent`](super::Sent).
     pub stream: u64,
     /// The bytes that the client has sent.
     pub sent: Vec<u8>,
@@ -208,7 +208,7 @@ impl CommandsHandle<'_> {
         Recorded { output, connections: self.take_transcripts(client) }
     }
 
-    /// Returns the traffic of a client, or else of the workload's own machine, since the last call.
+    /// Returns a client's traffic since this was last called, or the body's for `None`.
     pub fn take_transcripts(self, client: Option<u16>) -> Vec<Transcript> {
         let streams = control::take_transcript(self.driver.machine(client));
 

@@ -88,7 +88,7 @@ impl EvidenceHandle<'_> {
         self.report_at(self.driver.now(), event);
     }
 
-    /// Collects the traffic so far of each client, and of the latest command that is no client.
+    /// Collects the traffic so far of each client, and of the latest command on the body's machine.
     pub(super) fn observe_commands(self) {
         let mut state = self.shared.state();
         let clients = (0..state.topology.client_count()).map(Role::Client);
@@ -109,8 +109,9 @@ impl EvidenceHandle<'_> {
         self.shared.state().findings.collector.has_contact(command, nanos(since))
     }
 
-    /// Reports that a command on a machine has succeeded. Its evidence is what other machines have
-    /// sent there since it began, on new connections.
+    /// Reports that a command on a machine under test has succeeded. This counts as evidence only
+    /// if another machine has sent data there since `began`, on a connection that is new since
+    /// then.
     pub fn note_success(self, role: Role, node: NodeId, began: Duration) {
         let mut state = self.shared.state();
         state.catch_up();

@@ -94,8 +94,8 @@ impl FaultsHandle<'_> {
         !state.faults.injected().is_empty()
     }
 
-    /// Returns whether no fault has taken effect yet, apart from wrong clocks. One that has ended
-    /// still counts, because nothing says when its system is well again.
+    /// Returns whether no fault has taken effect yet, apart from wrong clocks. A fault that has
+    /// ended still counts, because it is unknown when the system has recovered from it.
     pub fn is_calm(self) -> bool {
         !self.shared.state().has_had_fault_besides(WRONG_CLOCKS)
     }

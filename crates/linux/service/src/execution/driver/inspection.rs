@@ -111,7 +111,8 @@ impl InspectionHandle<'_> {
     /// Runs a command on a machine, with the standard streams of this process.
     ///
     /// # Errors
-    /// `NotFound` if the program cannot start, and `InvalidInput` if the moment does not allow it.
+    /// `NotFound` if the program cannot start, and `InvalidInput` if the case has ended before the
+    /// planned time, or the machine is down.
     pub async fn run(self, node: NodeId, command: &Command) -> io::Result<ExitStatus> {
         let job = {
             let mut state = self.shared.state();

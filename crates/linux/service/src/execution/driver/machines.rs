@@ -53,7 +53,7 @@ impl MachinesHandle<'_> {
         self.shared.state().topology[node].scripted.is_stopped
     }
 
-    /// Returns whether a machine's program has got `SIGTERM`, and is still there.
+    /// Returns whether a machine's program has received `SIGTERM`, and has not exited yet.
     pub fn is_stopping(self, node: NodeId) -> bool {
         self.shared.state().topology[node].stopping.is_some()
     }
@@ -79,7 +79,7 @@ impl MachinesHandle<'_> {
         state.topology.nodes().find(|node| state.topology.name(*node) == name)
     }
 
-    /// Waits until a machine has failed, such as by an exit.
+    /// Waits until the run has a verdict, for example because a machine's program has exited.
     pub async fn failure(self) {
         self.shared.until(|state| state.findings.has_verdict()).await;
     }

@@ -31,13 +31,14 @@ impl MembersHandle<'_> {
         state.input.follows(Rule::MemberNames).then(|| state.topology.current_members(node))
     }
 
-    /// Carries out the case's replacement, if it has one.
+    /// Carries out the case's replacement of a member, if it has one. Never returns.
     pub async fn operate<T>(self, operator: &impl Operator) -> T {
         self.shared.operate(operator).await;
         std::future::pending().await
     }
 
-    /// Makes a member leave and join at the end of the first run, without starting it again.
+    /// Tests the operator's commands at the end of the first run, by making a member leave and
+    /// join. The member is not started again.
     ///
     /// # Errors
     /// Quotes the last attempt at a change that has never succeeded.

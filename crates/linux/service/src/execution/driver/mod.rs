@@ -119,7 +119,7 @@ impl Driver {
         if shared.options().client_kind.is_program() {
             shared.declare_script(workload());
 
-            // Everything counts as setup until the clients start and set the real time.
+            // Everything counts as setup until the clients start, which sets the actual end.
             shared.state().driven.setup_end = Some(u64::MAX);
             control::add_feed(PLAN);
         }

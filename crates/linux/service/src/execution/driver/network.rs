@@ -118,7 +118,8 @@ impl NetworkHandle<'_> {
         control::tap(node, client);
     }
 
-    /// Takes a machine's next bytes on a tapped link. Their `stream` is that of the client's.
+    /// Takes the next bytes that a machine has sent on a tapped link. Their `stream` is the id of
+    /// the client's side of the connection, so that a reply has the same id as its request.
     pub fn take_reply(self, node: NodeId) -> Option<Sent> {
         let report = control::take_report(TAP, Some(self.kernel_id(node)))?;
         let (stream, to) = report.connection?;

@@ -33,7 +33,7 @@ impl Driver {
 }
 
 impl PreparationHandle<'_> {
-    /// Declares a setting with at least one value, and returns the index of this run's.
+    /// Declares a setting with at least one value, and returns the index of this run's value.
     pub fn vary(self, name: &str, values: &[String]) -> usize {
         self.shared.vary(Varied { name: name.to_owned(), values: values.to_vec() })
     }
@@ -73,7 +73,8 @@ impl PreparationHandle<'_> {
         state.startup.setups.images = [(SHARED_FILES.to_owned(), control::shared_files())].into();
         state.startup.setups.date = date;
 
-        // A step has a name to save under only if it has no image yet.
+        // `begin_step` returns a name to save the image under, unless the step already has an
+        // image.
         for &node in order {
             if let Some(step) = state.begin_step(node) {
                 let image = control::image(state.topology.kernel_id(node));
@@ -97,8 +98,8 @@ impl PreparationHandle<'_> {
             machine.code = None;
             machine.grace = machine.grace.or(Some(STOP_GRACE));
 
-            // Images are named by their step. Later runs skip the earlier steps, so to them the
-            // whole system is the first.
+            // An image is named after the number of its step. Later runs skip the earlier steps, so
+            // they look for the whole system's image under the first number.
             machine.setup_steps = 0;
         }
 

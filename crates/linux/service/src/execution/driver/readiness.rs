@@ -40,8 +40,8 @@ impl ReadinessHandle<'_> {
         self.shared.await_line(node, text, Watcher::Script, limit).await;
     }
 
-    /// Waits for a machine, with the time limit of `Machine::wait_for_port`. `lack` says what it
-    /// has not done by then.
+    /// Waits for `ready`, with the time limit of `Machine::wait_for_port`. `lack` describes what
+    /// the machine has not done, for the message after a timeout.
     pub async fn await_ready(self, node: NodeId, ready: impl Future, lack: &str) {
         self.shared.await_ready(node, async { drop(ready.await) }, || lack.to_owned()).await;
     }

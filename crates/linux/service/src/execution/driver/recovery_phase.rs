@@ -8,9 +8,10 @@
 //!   Requests that the case itself would not have made are *added*. They decide only recovery.
 //!
 //! An error alone proves no outage, because the system may return it without any fault too. A
-//! *control* is a run without faults that shows this. Controls cost time, so a case first runs
-//! without them, and takes only a brief look. If that look is suspicious, the case runs again with
-//! the controls' results, and goes on until the system does as well as they did, or time runs out.
+//! *control* is a run without faults that shows which errors are normal. Controls cost time, so a
+//! case first runs without them, and checks recovery only briefly. If that check suggests an
+//! outage, the case runs again with the controls' results. It then continues until the system does
+//! as well as it did in the controls, or time runs out.
 //!
 //! [`WELL`] (60 s) is how long a system must stay healthy to count as recovered. A worker that dies
 //! 20 s after each start would pass a 10 s watch. `QuietRule` decides when less time is enough.
@@ -35,12 +36,13 @@ use world::parts::nanos;
 const MAX_POOL: usize = 200;
 /// How long a case without a recovery phase watches a system that has no workload.
 const OLD_WATCH: Duration = Duration::from_secs(30);
-/// The shortest time between two looks at the exits during a watch.
+/// The shortest interval between two checks of the exits during a watch.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch that ends within this time has not let the machines run.
 const EMPTY_WATCH: Duration = Duration::from_millis(1);
-/// The `Recovery::throttle` of a run without controls. Restarts are costly to simulate, so it
-/// backs off fast: 4 times the base delay after the first exit, and 16 times after the second.
+/// The `Recovery::throttle` of a run without controls, which sets how fast the delay before a
+/// restart grows during a watch. Restarts are costly to simulate, so this backs off fast: 4 times
+/// the base delay after the first exit, and 16 times after the second.
 const BRIEF_THROTTLE: u32 = 2;
 /// The `throttle` of a run with controls. The delay doubles only with every second exit, which
 /// gives a machine more attempts to start.
@@ -111,8 +113,11 @@ impl RecoveryHandle<'_> {
         self.shared.recover_until(nanos(driver.now() + time + extra)).await;
     }
 
-    /// Lets the machines run until none has exited for a while, or one keeps exiting. A system
-    /// without a workload may set that `time`. Returns whether they have run, and are well.
+    /// Lets the machines run until none has exited for a while, or one keeps exiting.
+    ///
+    /// `time` replaces the long quiet time, and a system without a workload may set it. Returns
+    /// `true` if the machines have run during this watch, and it has recorded no exits against
+    /// them.
     pub async fn watch(self, time: Option<Duration>) -> bool {
         let began = self.driver.now();
         let is_idle = self.shared.options().has_no_workload;
@@ -171,8 +176,8 @@ impl RecoveryHandle<'_> {
         Duration::from_nanos(self.shared.state().trace.healed_at().unwrap_or(0))
     }
 
-    /// Returns how many failures the dead connections of pools may excuse, for a command that has
-    /// been failing for this long.
+    /// Returns how many failures to excuse as caused by dead connections in pools, for a command
+    /// that has been failing for `elapsed`. After `DRAIN_LIMIT`, none is excused.
     pub fn dead_connections(self, elapsed: Duration) -> usize {
         let pool = self.shared.state().driven.recovery.held_connections.min(MAX_POOL);
         if elapsed < DRAIN_LIMIT { pool } else { 0 }
@@ -199,8 +204,8 @@ impl RecoveryHandle<'_> {
         shows_recovery(traffic.iter())
     }
 
-    /// Returns the pause before another round, if this run needs one. A control has two, because
-    /// the first may change what the second gets.
+    /// Returns the pause before another round, or `None` if this run needs no more. A control has
+    /// at least two rounds, because the first may change the results of the second.
     pub fn next_round(self) -> Option<Duration> {
         let controls = self.controls();
         let min_rounds = if self.is_control() { 2 } else { 1 };
@@ -297,7 +302,8 @@ impl RecoveryHandle<'_> {
         }
     }
 
-    /// Ends the repeats of the final command. `is_accepted` is the checker's view of their results.
+    /// Ends the repeats of the final command. `is_accepted` is whether the checker accepts their
+    /// results.
     ///
     /// The repeats are confirmed as evidence only if the system is as healthy as in the controls,
     /// and no check objects. A store that answers again but has lost a write confirms nothing.
@@ -318,7 +324,7 @@ impl RecoveryHandle<'_> {
 
 /// The settings that decide how long a watch must see no exit.
 struct QuietRule {
-    /// The quiet time if late exits are likely, or are all that the test can check.
+    /// The quiet time if late exits are likely, or if exits are all that the test can check.
     long: Duration,
     /// The quiet time after other faults.
     usual: Duration,

@@ -44,14 +44,14 @@ impl RequestsHandle<'_> {
         self.shared.options().requests
     }
 
-    /// Returns the name of the write whose scene a journey's case is in. This first offers a
-    /// snapshot, which serves all scenes.
+    /// Returns the name of the case's *scene*: the write of a journey before which the replay of
+    /// its script stops. This first offers a snapshot, which cases of all scenes can share.
     pub fn scene(self) -> Option<String> {
         self.shared.offer_before_clients();
         self.shared.state().binding.tell_scene()
     }
 
-    /// Masks a credential in all that leaves the run, apart from its log.
+    /// Masks a credential in all output of the run, apart from the log of replies.
     pub fn hide(self, credential: &str) {
         add_credential(credential);
     }
@@ -61,7 +61,7 @@ impl RequestsHandle<'_> {
         self.shared.state().binding.serial()
     }
 
-    /// Returns whether this run gives the system all the time that it may take.
+    /// Returns whether this is a patient run.
     pub fn is_patient(self) -> bool {
         self.shared.state().binding.patience() == Patience::Waits
     }
@@ -71,8 +71,9 @@ impl RequestsHandle<'_> {
         self.shared.state().binding.patience() == Patience::Hurries
     }
 
-    /// Returns whether the case was saved when a repeat still preceded the late reading, no link
-    /// was repeated, and no session was renewed.
+    /// Returns whether the case predates `Rule::RepeatsAfterReading`. Such a case repeats a request
+    /// before the *late reading*, the reading of the state long after the faults. It also repeats
+    /// no links, and renews no sessions.
     pub fn has_old_ending(self) -> bool {
         !self.shared.state().input.follows(Rule::RepeatsAfterReading)
     }
@@ -101,8 +102,9 @@ impl RequestsHandle<'_> {
         self.shared.recover_until(nanos(self.driver.now() + time)).await;
     }
 
-    /// Returns whether the case was saved before runs had late readings, emptied pools and kept
-    /// the setup's writes whole. It must run as it did.
+    /// Returns whether the case predates `Rule::LateReadings`. Such a case does not read the state
+    /// again long after the faults, does not empty connection pools, and may split the setup's
+    /// writes.
     pub fn is_old_case(self) -> bool {
         !self.shared.state().input.follows(Rule::LateReadings)
     }
@@ -138,11 +140,12 @@ impl RequestsHandle<'_> {
         let mut errors = Vec::new();
         for event in state.trace.events.iter().filter(|event| event.at >= nanos(since)) {
             let is_machine = state.topology.is_node(event.node);
-            // A rule of dashes says nothing.
+            // Skip lines without a letter or a digit, such as a row of dashes.
             if is_machine && event.is_log() && event.text.contains(char::is_alphanumeric) {
                 lines.push(event);
 
-                // The frames of a stack are indented, and often name a handler of errors.
+                // Skip stack frames, which are indented. They often contain `error` only in a
+                // function's name.
                 let text = event.text.to_lowercase();
                 let is_frame = text.starts_with(char::is_whitespace);
                 if !is_frame && ERROR_WORDS.iter().any(|word| text.contains(word)) {

@@ -33,8 +33,8 @@ impl Driver {
 }
 
 impl ServicesHandle<'_> {
-    /// Returns whether services live as under Docker. In the cases of earlier releases, they have
-    /// only the keys of a `tribunal.toml`.
+    /// Returns whether services follow Docker's rules for restarts and health. In the cases of
+    /// earlier releases, they have only the settings that a `tribunal.toml` can express.
     pub fn follows_docker(self) -> bool {
         self.shared.state().input.follows(Rule::DockerLifecycle)
     }
@@ -68,8 +68,8 @@ impl ServicesHandle<'_> {
     pub fn dependency_wait(self) -> Duration {
         let is_eager = self.shared.state().input.settings().eager;
 
-        // The dependency may itself need the waiting service. Giving up halfway leaves it time to
-        // get ready before its own timeout.
+        // The dependency may itself need the waiting service. Waiting only half of the timeout
+        // leaves the dependency time to get ready after that service has started.
         if is_eager { Duration::ZERO } else { ready_timeout(self.shared.options()) / 2 }
     }
 

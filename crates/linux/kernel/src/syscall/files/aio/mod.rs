@@ -20,7 +20,7 @@ use crate::readiness::{ERR, Events, HUP, IN};
 use crate::scheduler::Channel;
 use crate::syscall::io::with_file;
 
-/// The number of events above which Linux takes a single context's for a mistake.
+/// The most events that one context may ask for. Above this, `io_setup` fails with `EINVAL`.
 const ABSURD_EVENTS: u32 = 1 << 22;
 
 /// The values of [`Iocb::opcode`].
@@ -130,8 +130,8 @@ pub(crate) fn io_submit(call: &mut Call<'_>, id: Addr, count: i64, array: Addr) 
             Err(stop) => return Err(stop),
         }
 
-        // Each request waits and meets faults like a call of its own. Only the stops after this
-        // call are still to come.
+        // Each request blocks and gets faults as if it were a separate call, so reset the call's
+        // progress. Keep only the stops that are due after the whole call.
         let finished = std::mem::take(call.progress);
         let submission = Submission { submitted: submitted + 1, current: None };
         *call.progress = Progress { submission, ..Progress::default() };
@@ -148,8 +148,10 @@ fn find_context<'a>(call: &'a mut Call<'_>, id: Addr) -> SysResult<&'a mut Conte
     contexts.get_mut(&id).map_or(fail(libc::EINVAL), Ok)
 }
 
-/// Accepts the request whose address is at `pointer`, and queues it or carries it out. An error
-/// means that the request is refused. Later errors are the result in its event.
+/// Accepts the request whose address is at `pointer`, and queues it or carries it out.
+///
+/// An error means that the request was refused. If an accepted request fails, its completion event
+/// has the error instead.
 fn submit_one(call: &mut Call<'_>, id: Addr, pointer: Addr) -> SysResult<()> {
     let request = match call.progress.submission.current {
         Some(request) => request,
@@ -256,7 +258,7 @@ fn check_poll(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> SysResult<()> {
     Ok(())
 }
 
-/// Returns the events of a poll that are ready. The field `buffer` has the ones that it asks for.
+/// Returns the events of a poll that are ready. `iocb.buffer` holds the requested events.
 fn polled_events(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> Events {
     call.kernel.readiness(file) & (iocb.buffer.0 as Events | ERR | HUP)
 }
@@ -310,8 +312,8 @@ fn carry_out(call: &mut Call<'_>, Request { iocb, file, .. }: &Request) -> SysRe
     }
 }
 
-/// Fails if ext4 refuses a write with `RWF_NOWAIT`. It accepts only a direct one that needs no new
-/// blocks. The program then repeats the write on a thread that may wait.
+/// Fails if ext4 would refuse a write with `RWF_NOWAIT`. ext4 accepts only a direct write that
+/// needs no new blocks. A program is expected to repeat a refused write on a thread that may block.
 fn check_no_wait(call: &mut Call<'_>, transfer: &Transfer) -> SysResult<()> {
     let Transfer { opened, ref buffers, offset, .. } = *transfer;
     if call.kernel.config.blocking_aio {

@@ -1,7 +1,7 @@
 //! Decides which requests outlast `io_submit`, and runs their workers.
 //!
-//! A *worker* is a simulated kernel thread, which carries out one request while its program runs
-//! on.
+//! A *worker* is a simulated kernel thread, which carries out one request while its program keeps
+//! running.
 //!
 //! As on ext4, syncs get a worker, as do direct writes that do not extend their file, and polls
 //! that have to wait. They are not ordered. For example, a sync that is submitted right after a
@@ -27,7 +27,7 @@ use node::{Rng, mix};
 /// times as long as the write itself, so that writes often overtake each other.
 const MAX_QUEUE_TIME: u64 = 100_000;
 
-/// Gives a request a worker, unless `io_submit` has to carry it out. Returns whether it has.
+/// Starts a worker for a request. Returns `false` if `io_submit` must carry it out itself.
 pub(super) fn try_queue(call: &mut Call<'_>, request: Request) -> bool {
     let Some(work) = plan(call, &request) else { return false };
     let delay = if matches!(work, Work::Write(_)) { draw_queue_time(call) } else { 0 };
@@ -58,8 +58,11 @@ fn plan(call: &mut Call<'_>, Request { iocb, file, .. }: &Request) -> Option<Wor
     }
 }
 
-/// Returns `None` for a write that blocks its caller, and for one with a mistake, which the
-/// blocking path then reports. Only the machine's own disk takes time.
+/// Returns the direct write for a worker to carry out.
+///
+/// Returns `None` for a write that blocks its caller, and for an invalid one, whose error the
+/// blocking path then reports. Only writes to the machine's own disk take time, so no other write
+/// needs a worker.
 fn plan_write(call: &mut Call<'_>, transfer: &Transfer) -> Option<DirectWrite> {
     let Transfer { opened, ref buffers, offset, .. } = *transfer;
     let is_direct = opened.has(libc::O_DIRECT) && call.kernel.fs.is_own(call.here, opened.inode);
@@ -78,7 +81,8 @@ fn plan_write(call: &mut Call<'_>, transfer: &Transfer) -> Option<DirectWrite> {
     Some(DirectWrite { inode: opened.inode, offset, bytes, flags: opened.flags })
 }
 
-/// Draws the delay of the current request, by its thread, its call and its place in that call.
+/// Draws the delay of the current request. The draw depends on the thread, the number of its call,
+/// and the request's index in that call.
 fn draw_queue_time(call: &Call<'_>) -> u64 {
     /// Keeps this draw apart from the machine's others.
     const QUEUE_TIME: u64 = u64::MAX - 1;
@@ -92,7 +96,7 @@ fn draw_queue_time(call: &Call<'_>) -> u64 {
 impl Kernel {
     /// Runs a worker until it blocks, or until its request has completed.
     pub(crate) fn step_worker(&mut self, thread: ThreadId, mut worker: Worker) -> SysResult<()> {
-        // A process ends its workers before its last thread.
+        // A process ends its workers before its last thread, so it still has a thread here.
         let first = self.programs.process(worker.pid).threads[0];
         let memory = &self.programs.memory(first);
         let here = self.scheduler.threads[thread].machine;
