@@ -1,12 +1,12 @@
-//! Checks a Rust test's servers once its body holds: they must answer again, and must close the
-//! connections of clients that have left. [`evidence::liveness`](crate::evidence::liveness) says
-//! how the results become a verdict.
+//! Checks a Rust test's servers after its body has passed: they must answer again, and must close
+//! the connections of clients that have left. [`evidence::liveness`](crate::evidence::liveness)
+//! says how the results become a verdict.
 //!
-//! The test has not asked for these requests, and its body's variables are gone. So the trace is
-//! closed first, and a panic or an exit only ends the checks.
+//! The test did not ask for these requests, and its body's variables have been dropped. So the
+//! trace is closed first, and a later panic or exit ends the checks without failing the test.
 //!
-//! Idle time costs CPU time too. As for systems, a case first takes a brief look, and runs again
-//! with all the time that a server may take only if that look is suspicious.
+//! Simulating idle servers costs CPU time. So a case first waits for at most 10 s. Only if a check
+//! fails is the case rerun *patiently*, with all the time that a server may take.
 //!
 //! A *control* is a run of the same case without faults, which shows what a server does anyway. The
 //! *heal* ends all faults. A check that fails gives a *suspicion*, which is not a verdict yet.
@@ -41,19 +41,20 @@ use tokio::time::{sleep, timeout};
 use world::Call;
 use world::parts::{Act, nanos};
 
-/// The length of a brief look.
+/// The time limit of each check, unless the run is patient.
 const BRIEF: Duration = Duration::from_secs(10);
-/// The times at which a round of requests ends, and the next one begins.
+/// The end of each round of requests, in seconds since the recovery check began.
 const ROUND_ENDS_S: [u64; 5] = [2, BRIEF.as_secs(), 60, LIMIT.as_secs() - 60, LIMIT.as_secs()];
-/// The most operations with different shapes that are taken from the case, and that are drawn.
+/// The most calls to take from each source: the hung calls, the case, and the drawn operations.
 const MAX_SHAPES: usize = 8;
-/// The operations to draw. A case may lack the very one that would release the others.
+/// How many operations to draw from the test's strategy. The case may lack the operation that
+/// unblocks the others, such as an unlock.
 const DRAWS: usize = 64;
 /// The first wait for a connection to close. Each further one is twice as long.
 const FIRST_WAIT: Duration = Duration::from_millis(2);
 
 impl SharedRun {
-    /// Makes the checks that apply to this run, whose body has ended with `verdict`.
+    /// Runs the final checks that apply to this run. `verdict` is the body's result.
     pub(super) async fn make_final_checks(&self, verdict: &Verdict) {
         if !has_final_checks(&self.state()) {
             return;
@@ -70,7 +71,8 @@ impl SharedRun {
             |state: &State| state.faults.is_healed() && !state.topology.membership.is_changing();
         self.until(|state| is_calm(state) && state.clients.working == 0).await;
 
-        // A control must show whether its server also answers once the body has ended.
+        // Forget a control's earlier answers: it must show whether the servers also answer after
+        // the body has ended.
         if is_control {
             self.state().clients.answers.confirmed.clear();
         }
@@ -89,8 +91,8 @@ impl SharedRun {
         self.state().clients.answers.found.suspicion = suspicion;
     }
 
-    /// Asks the servers that have not answered since the heal, and repeats the calls that have hung
-    /// since, until all have an answer or the time is up.
+    /// Sends requests to the servers that have not answered since the heal, and retries the calls
+    /// that hung after the heal. Returns a suspicion if any is unanswered after `limit`.
     async fn check_answers(&self, limit: Duration) -> Option<Suspicion> {
         let began = kernel::now();
         let mut asked = Vec::new();
@@ -122,8 +124,8 @@ impl SharedRun {
         Some(suspicion)
     }
 
-    /// Makes these calls at once on a client's machine, and records those that end by the time
-    /// `end`. They get a thread, because a client's code may block.
+    /// Makes these calls concurrently on the first client's machine, and drops those that have not
+    /// finished at `end`. They run on a new thread, because a client's code may block.
     fn ask(&self, calls: Vec<Call<Data>>, end: u64) {
         let machine = self.state().topology.clients()[0];
         let Some(workload) = self.state().clients.workload.clone() else { return };
@@ -149,7 +151,7 @@ impl SharedRun {
         let start = kernel::now();
         let result = (workload.ask)(Request { id, attempt: 1, client }, &call.op).await;
         let ending = Ending::of(&result, start);
-        // A connection that is kept may hold a lock, for which the other calls wait.
+        // A pooled connection may hold a lock that the other calls are waiting for.
         connections::close_idle();
 
         let mut state = self.state();
@@ -162,7 +164,8 @@ impl SharedRun {
         state.notify();
     }
 
-    /// Waits until the servers have closed the abandoned ones among the first `count` connections.
+    /// Waits for the servers to close the connections that clients have abandoned, among the run's
+    /// first `count`. Returns a suspicion if any is still open after `limit`.
     async fn check_connections(&self, count: usize, limit: Duration) -> Option<Suspicion> {
         let end = kernel::now() + nanos(limit);
         self.state().faults.recovered_at = end;
@@ -185,7 +188,7 @@ impl SharedRun {
     }
 }
 
-/// Returns whether a run gets the checks. One that has failed or is out of time needs none.
+/// Returns whether a run gets the final checks. A run that has failed or timed out does not.
 fn has_final_checks(State { input, clients, findings, .. }: &State) -> bool {
     !input.calls().is_empty()
         && clients.workload.is_some()
@@ -217,9 +220,10 @@ impl<'a> Checks<'a> {
         Self { input, topology, clients }
     }
 
-    /// Returns whether the check of recovery waits for nothing more.
+    /// Returns whether the recovery check has no answer left to wait for.
     fn has_all_answers(&self) -> bool {
-        // A machine may stay down or away, and the clients' own code may need it.
+        // If a machine is lost or has left its cluster, require no answers: the clients may need
+        // it.
         let has_lost = self.topology.nodes().any(|node| self.topology.is_gone(node));
         has_lost || self.clients.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
     }
@@ -233,7 +237,8 @@ impl<'a> Checks<'a> {
         self.input.calls().iter().filter(is_hung).take(MAX_SHAPES).cloned().collect()
     }
 
-    /// Returns the calls of a round. Without `probes`, a server gets its last answered one again.
+    /// Returns a round's calls: the hung ones, and `probes` for each server that has yet to answer.
+    /// If `probes` is empty, each such server gets its last answered call instead.
     fn next_round(&self, probes: &[Call<Data>]) -> Vec<Call<Data>> {
         let mut calls = self.hung_calls();
         for server in self.clients.answers.unconfirmed() {
@@ -242,7 +247,7 @@ impl<'a> Checks<'a> {
             let last =
                 if probes.is_empty() { self.input.calls().iter().find(is_last) } else { None };
 
-            // A new id, because the end of such a call says nothing about one that has hung.
+            // Use an unused id, so that an answer to this copy does not clear a hung original.
             let anew = |call: &Call<Data>| Call { id: u32::MAX, to: server, ..call.clone() };
             calls.extend(probes.iter().chain(last).map(anew));
         }
@@ -258,7 +263,7 @@ impl<'a> Checks<'a> {
     }
 
     /// Keeps the first call of each shape that is not in `seen`. Operations have the same *shape*
-    /// if they differ only in numbers and in punctuation.
+    /// if they differ only in digits and punctuation, like `Put(1, 2)` and `Put(3, 4)`.
     fn by_shape(
         &self,
         calls: impl Iterator<Item = Call<Data>>,
@@ -269,7 +274,7 @@ impl<'a> Checks<'a> {
         calls.filter(|call| seen.insert(shape(call))).take(MAX_SHAPES).collect()
     }
 
-    /// Returns calls of all shapes: those of the case, and then those that its strategy can draw.
+    /// Returns one call of each shape: first from the case, then from the test's strategy.
     fn probes(&self) -> Vec<Call<Data>> {
         let seen = &mut BTreeSet::new();
         let mut probes = self.by_shape(self.input.calls().iter().cloned(), seen);
@@ -317,7 +322,8 @@ impl<'a> Checks<'a> {
             return Some(self.suspect(FinalCheck::Recovery, message, excuse));
         };
 
-        // The test's code may send every call to one address, whatever the case has chosen.
+        // If every server is silent, name none: the test's code may send all calls to one address,
+        // whichever server the case has chosen.
         let is_everyone = self.clients.answers.last.keys().eq(&silent);
         let who = if is_everyone { "the service".to_owned() } else { self.topology.name(*server) };
         let message =
@@ -344,8 +350,8 @@ impl<'a> Checks<'a> {
             time.as_secs_f64(),
         );
 
-        // A connection with a request may be open because that operation waits by design. Nothing
-        // explains one without a request.
+        // A connection with a pending request may be open because that operation blocks by design.
+        // A connection without one has no such excuse.
         let excuse = match leaked {
             Some(_) => Excuse::Nothing,
             None => Excuse::SomeWait(self.clients.answers.silent.clone()),

@@ -57,7 +57,8 @@ pub(crate) fn declare(
     Ok(service)
 }
 
-/// Returns whether the run certainly prepares no disk. A system does that in a run of its own.
+/// Returns whether this run is known to prepare no disk. A system's disks are prepared in a
+/// separate run, which has `only_prepares` set.
 fn has_no_setups(options: &Options) -> bool {
     options.client_kind.is_system() && !options.only_prepares
 }
@@ -83,15 +84,16 @@ fn configure(
         date: options.resumes_at.or(options.date).or(has_no_setups(options).then_some(NOON)),
         logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
-        // Saved cases of earlier releases use the same disks, so those are made with the old
-        // timing.
+        // Saved cases of earlier releases start from the same disks, so prepare the disks with the
+        // timing of those releases.
         exact_sleeps: options.only_prepares,
         blocking_aio: options.only_prepares,
         ..Config::default()
     })
 }
 
-/// Runs the body, and returns its run and its verdict. `run` gets the run even if that halts.
+/// Runs the body, and returns the run and its verdict. The run is also stored in `run`, so that the
+/// caller can inspect it if the simulation halts.
 fn simulate(
     body: Body<'_>,
     options: Options,
@@ -136,9 +138,9 @@ fn conclude(state: &mut State, verdict: &Verdict) {
     state.add_assumptions();
     state.add_fallbacks();
 
-    // Forget the unsimulated system calls of this run, because the first case will list them again,
-    // together with those that only clients provoke. Keep them if they may explain a failure, or
-    // are from a setup, which no case repeats.
+    // Forget this run's unsimulated system calls, because the first case will list them again,
+    // together with those that only clients trigger. Keep them if they may explain a failure, or if
+    // the run had a setup, which no case repeats.
     let has_failed = !state.driven.failures.is_empty() || state.findings.has_verdict();
     if state.clients.workload.is_some() && state.startup.setups.images.is_empty() && !has_failed {
         control::forget_missing_calls();
@@ -153,7 +155,7 @@ fn take_failures(state: &mut State, verdict: &Verdict) -> Result<Vec<Anomaly>, S
     let mut failures = std::mem::take(&mut state.driven.failures);
 
     if let Some(Verdict::Unknown(why)) = state.findings.verdict() {
-        // A false assertion stands, although the run could not go on.
+        // Report a failed assertion even though the run ended early with an unknown verdict.
         let is_assertion = |failure: &&mut Anomaly| failure.checker == "assertion";
         let failure = failures.iter_mut().find(is_assertion).ok_or(why)?;
         failure.message += &format!("\n  Then the run ended: {why}");
@@ -167,8 +169,8 @@ fn take_failures(state: &mut State, verdict: &Verdict) -> Result<Vec<Anomaly>, S
     Ok(failures)
 }
 
-/// Returns when the run has started its clients or ended its last scripted call, without the time
-/// of its setups.
+/// Returns the time at which the clients started or the last scripted call ended, excluding the
+/// time spent in setups.
 fn last_call(state: &State) -> Duration {
     let nanos = state.clients.last_call.saturating_sub(state.startup.setups.time());
     let time = Duration::from_millis(nanos / 1_000_000);
@@ -178,7 +180,7 @@ fn last_call(state: &State) -> Duration {
     if state.input.is_system() { time + margin } else { time }
 }
 
-/// Returns what a run has declared, whose body has ended with `verdict`.
+/// Builds the [`Service`] from the first run's declarations. `verdict` is the body's result.
 fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, String> {
     let options = state.input.options;
     let mut failures = take_failures(state, &verdict)?;
@@ -200,7 +202,8 @@ fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, 
         marks: state.findings.marks().keys().cloned().collect(),
     };
 
-    // A Rust test with setups keeps their date, because its body goes on from their time.
+    // A Rust test with setups cannot move to noon, because its body continues from the date at
+    // which they ran.
     let may_start_at_noon = has_no_setups(&options) || state.startup.setups.images.is_empty();
     setup::keep(state);
 

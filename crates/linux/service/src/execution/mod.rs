@@ -1,8 +1,8 @@
 //! Runs one case on the simulated kernel.
 //!
 //! Start with `run`, which leads from the first event to the verdict. A run's tasks share one
-//! `State`, whose parts each own one subject, such as the machines or the faults. The modules above
-//! `state` each do one job with those parts.
+//! `State`, whose parts each own one subject, such as the machines or the faults. Each module in a
+//! higher layer than `state` uses those parts for one job.
 //!
 //! A module imports only those of lower layers. A step that coordinates several parts is a method
 //! of `State`, which any module can call.

@@ -1,8 +1,8 @@
 //! One run of a case, from the first event to the verdict.
 //!
-//! The simulation *plays* the test's body beside the adversary, and *concludes* with an outcome.
-//! Only then does the job's detail matter: it decides how much of the trace is prepared for a
-//! reader. So a run that is shown is the same as one that is not.
+//! The simulation runs the test's body beside the adversary, and computes the outcome. The job's
+//! level of detail matters only afterwards, when it decides how much of the trace is prepared for a
+//! reader. So showing a run does not change how it runs.
 //!
 //! - `config`: the kernel's settings for a case
 //! - `main_loop`: the *adversary*, the thread that performs the scheduled faults and other actions
@@ -48,7 +48,8 @@ use std::task::Poll;
 use tokio::runtime::Builder;
 use world::{FaultKind, Faults};
 
-/// The nanoseconds after its trace's end in which a node may still react to a client's hang-up.
+/// How long after the trace's end a node's dropped future is still reported, in nanoseconds. The
+/// node may be reacting to a client's hang-up.
 const LAST_DROP_TIME: u64 = 1_000_000_000;
 
 /// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process
@@ -62,14 +63,14 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
     ran
 }
 
-/// What a simulation leaves behind, if its body has ended.
+/// The results of a simulation whose body has ended.
 struct Ended {
     shared: SharedRun,
     outcome: Outcome,
     evidence: Evidence,
     /// The system calls of the programs.
     calls: Vec<kernel::ProgramCall>,
-    /// The files of the host that they have read, by their paths in the simulation.
+    /// The host files that the programs have read, by their paths in the simulation.
     inputs: BTreeMap<String, PathBuf>,
     lookups: Vec<kernel::Lookup>,
     effects: Vec<kernel::Effect>,
@@ -176,7 +177,7 @@ fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
     collect_facts(state, ended_at);
     let verdict = decide(state, verdict);
 
-    // The requests that only decide recovery are not the case's.
+    // Leave out the requests that were added only to check recovery.
     let operations = state.driven.recovery.counted.unwrap_or(state.clients.operations());
     Outcome {
         verdict,
@@ -231,14 +232,15 @@ fn collect_facts(state: &mut State, ended_at: u64) {
     }
 }
 
-/// Returns a run's verdict: that with which its trace was closed, or else the harness's, or else
-/// the body's. A failure also says what has set its case apart.
+/// Returns a run's verdict. In order of precedence, that is the verdict with which the trace was
+/// closed, the harness's, or the body's. A failure's message also gets the case's varied settings,
+/// its variations, and the assumed errors of unsimulated system calls.
 fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     let State { input, clients, trace, findings, .. } = state;
     let verdict = trace.final_verdict().or(findings.take_verdict()).unwrap_or(of_body);
 
-    // Nodes that are closures share statics, which real processes would not. A violation that this
-    // has caused is unknown instead, and so is one that the final checks only suspect.
+    // Nodes that are closures share statics, which real processes would not. If that sharing has
+    // caused the violation, or a suspicion of the final checks, the verdict is unknown.
     let mut verdict = limits::discount_statics(findings, verdict);
     if let Some(suspicion) = &clients.answers.found.suspicion
         && let unknown @ Verdict::Unknown(_) =
@@ -258,7 +260,7 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     verdict
 }
 
-/// Returns a run's violation, or the one that it suspects.
+/// Returns a run's violation, or else the failure that its final checks suspect.
 fn failure_of<'a>(verdict: &'a mut Verdict, answers: &'a mut Answers) -> Option<&'a mut Anomaly> {
     match verdict {
         Verdict::Violated(anomaly) => Some(anomaly),
@@ -304,8 +306,8 @@ pub(super) fn play(
 
     let verdict = panics::take_panic(&mut shared.state()).or(played.ok().flatten());
 
-    // The machines were paused in overtime, so whatever the body has concluded says nothing about
-    // them. A body that is stuck has a finding, which takes precedence over this.
+    // Past the default time limit, the machines were paused, so the body's result says nothing
+    // about them. A stuck body has a finding of its own, which takes precedence over this.
     if shared.state().findings.is_in_overtime() {
         let why =
             "the test's body was still waiting at the time limit: set a longer `finish_timeout`";
@@ -315,8 +317,9 @@ pub(super) fn play(
 }
 
 impl SharedRun {
-    /// Adds to a Rust test's trace and failure what only its symbols can tell. Resolving those
-    /// takes longer than running most cases, so only a run that is shown does this.
+    /// Adds dropped futures, stuck tasks and modified statics to a Rust test's trace and failure.
+    /// These need debug symbols, which take longer to resolve than most cases take to run, so only
+    /// a run that is shown does this.
     fn explain(&self, verdict: &mut Verdict, package: &Path) {
         let (body, mut dropped): (Vec<_>, Vec<_>) = kernel::take_dropped_futures(package)
             .into_iter()
@@ -331,7 +334,7 @@ impl SharedRun {
         dropped.retain(|future| future.at <= ended_at + LAST_DROP_TIME);
         state.trace.dropped = dropped;
 
-        // The engine reports a suspicion only from a patient run.
+        // A suspicion is reported only from the rerun that gives the final checks their full time.
         let is_reported = verdict.is_violated() || state.binding.patience() != Patience::None;
         let failure = failure_of(verdict, &mut state.clients.answers).filter(|_| is_reported);
         let Some(is_stuck) = failure.map(|anomaly| anomaly.checker == "progress") else { return };

@@ -1,12 +1,12 @@
 //! Masks secrets, such as the values of `pass_env`, in everything that leaves a run.
 //!
 //! A run is judged on its real texts, and its results are masked before any report quotes them. By
-//! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
-//! pieces of it, and compares texts without their escapes and whitespace.
+//! then a value may have been escaped, split into lines or packets, or truncated. So this module
+//! searches for pieces of each value, and ignores escapes and whitespace when it compares.
 //!
 //! A *piece* is a substring of a secret. A *reading* is one way to undo a text's escapes, such as
-//! those of JSON or of URLs. A *label* describes a system call, and a saved case places its faults
-//! by those.
+//! those of JSON or of URLs. A *cut* is a place where a report may have truncated a value, such as
+//! a quote or an ellipsis. A *label* describes a system call. Saved cases place faults by labels.
 
 mod credentials;
 mod escapes;
@@ -31,10 +31,12 @@ use world::{EventKind, TraceEvent};
 
 /// The length of the shortest value, and of the shortest piece of one, that is masked.
 const MIN_LEN: usize = 6;
-/// The length from which any piece is masked. A shorter one, such as the `postgres` of a URL, also
-/// occurs by chance, so only a cut at both of its ends shows that it is from the value.
+/// The length from which a piece is always masked. A shorter one, such as the `postgres` of a URL,
+/// can occur by chance. It is masked only if each of its ends is a cut, or the end of a line of the
+/// value.
 const UNIQUE_LEN: usize = 12;
-/// The fewest bytes that must remain of a value without its encodings. `%41%42` leaves only `AB`.
+/// The fewest bytes that a value must have after decoding. For example, `%41%42` decodes to `AB`,
+/// which is too short to search for.
 const MIN_DECODED_LEN: usize = 4;
 /// The bits of an index in [`Secrets::starts`].
 const START_BITS: u32 = 18;
@@ -55,9 +57,9 @@ static OLDER: LazyLock<OlderSecrets> = LazyLock::new(|| {
 });
 
 struct OlderSecrets {
-    /// Those of cases before [`Rule::MaskedDotenv`].
+    /// The secrets for cases that predate [`Rule::MaskedDotenv`].
     before_dotenv: Secrets,
-    /// Those of cases before [`Rule::MaskedLogins`].
+    /// The secrets for cases that predate [`Rule::MaskedLogins`].
     before_logins: Secrets,
 }
 
@@ -75,10 +77,11 @@ pub fn mask_signature(options: &Options, signature: &str) -> String {
 /// A set of secrets, with an index for finding their pieces.
 pub(in crate::execution) struct Secrets {
     values: Vec<Secret>,
-    /// Whether a piece can start with four bytes, by their [`start_index`]. That skips most of a
-    /// text.
+    /// A filter that skips most of a text: whether any piece may start with four given bytes,
+    /// indexed by their [`start_index`].
     starts: Vec<bool>,
-    /// The indexes in `values` of the secrets with such a piece, by the same key.
+    /// For each [`start_index`], the indexes in `values` of the secrets with a piece that starts
+    /// so.
     by_start: BTreeMap<usize, BTreeSet<usize>>,
     /// Whether a secret has fewer than four bytes, so that the index cannot be used.
     has_tiny_value: bool,
@@ -91,8 +94,8 @@ struct Secret {
     name: &'static str,
     /// How many earlier secrets have the same name, as two passwords in one variable do.
     namesakes: usize,
-    /// Whether one of its words may stand alone. Otherwise `SECRET_KEY=dev-orders-1` would mask the
-    /// JSON key `"orders"`, which looks like a piece that was cut at both ends.
+    /// Whether a short piece is left unmasked if it is exactly one word of the value. Otherwise
+    /// `SECRET_KEY=dev-orders-1` would mask the JSON key `"orders"`, whose quotes look like cuts.
     spares_words: bool,
     reading: Reading,
     /// The value in that reading.
@@ -113,7 +116,8 @@ struct Found<'a> {
 }
 
 impl Found<'_> {
-    /// Returns a name that no other piece or secret has. It is one word, like most values.
+    /// Returns a one-word replacement that identifies the secret and the piece, such as `A_0to10`
+    /// for the first ten bytes of `A`, or `A_no2` for the second secret named `A`.
     fn distinct_name(&self) -> String {
         let mut parts = vec![self.secret.name.to_owned()];
         if self.secret.namesakes > 0 {
@@ -160,8 +164,8 @@ impl Secret {
         let piece = |&offset: &usize| {
             let len = self.bytes[offset..].iter().zip(text).take_while(|(a, b)| a == b).count();
 
-            // A short piece counts only if each of its ends is that of a line of the value, or a
-            // cut.
+            // A short piece counts only if each of its ends is a cut, or a line boundary of the
+            // value.
             let is_edge = |at| self.edges.contains(&(offset + at)) || is_cut(at);
             let is_spared = |len| self.spares_words && self.is_word(offset..offset + len);
             let is_certain =
@@ -179,8 +183,8 @@ fn start_index(text: &[u8]) -> Option<usize> {
     Some((bytes.wrapping_mul(GOLDEN_RATIO) >> (u32::BITS - START_BITS)) as usize)
 }
 
-/// Cuts the password off the label of Redis's inline `AUTH`. A send's label has its first two
-/// words.
+/// Removes the password from the label of Redis's inline `AUTH` command. A send's label consists of
+/// the first two words sent, and here the second is the password.
 fn cut_login(text: &mut String) -> &mut String {
     const LOGIN: &str = "\"AUTH ";
     if text.get(..LOGIN.len()).is_some_and(|start| start.eq_ignore_ascii_case(LOGIN)) {
@@ -198,7 +202,8 @@ impl Secrets {
         }
         let mut secrets = Self::of(&all, options.hosts, &[Reading::Quoted, Reading::Encoded]);
 
-        // Saved signatures may have the masked words of the other secrets.
+        // Spare words only for `newer_secrets`. Saved signatures may contain masked words of the
+        // other secrets, and must keep matching.
         for secret in &mut secrets.values {
             secret.spares_words =
                 options.newer_secrets.iter().any(|(name, _)| *name == secret.name);
@@ -272,7 +277,7 @@ impl Secrets {
         }
     }
 
-    /// Like [`mask`](Self::mask), but leaves the credentials that the run has met.
+    /// Like [`mask`](Self::mask), but does not mask the credentials discovered during the run.
     fn mask_own(&self, text: &mut String) {
         self.replace(text, |found| found.secret.name.to_owned());
     }
@@ -455,8 +460,8 @@ impl Secrets {
         let original = event.text.clone();
         self.mask(&mut event.text);
 
-        // A shell reads a line byte by byte, and no single piece would be recognized. So hide
-        // every short read. The 2 is for its quotes.
+        // A shell reads a line byte by byte, so a secret would appear in pieces too short to
+        // recognize. Hide every short read instead. The 2 allows for the surrounding quotes.
         if event.what == EventKind::Receive
             && !original.starts_with('#')
             && original.chars().count() < UNIQUE_LEN + 2

@@ -1,8 +1,8 @@
 //! Runs a [solo test](crate::scenario::solo_cases), which is its own single client.
 //!
-//! Other bodies run on the harness's machine, which no partition or preemption reaches. A solo test
-//! gets a thread on a machine of its own instead, the *tester*, and the harness only waits for it.
-//! So the harness can still report a test that blocks for good.
+//! The body of any other test runs on the harness's machine, which no partition or preemption
+//! affects. A solo test's body instead runs on a machine of its own, the *tester*, while the
+//! harness waits for it. So the harness can still report a test that blocks forever.
 //!
 //! Only the first run shows that a body starts no clients. That run therefore has the body on the
 //! harness's machine, and serves only to learn its machines and its length.
@@ -29,14 +29,15 @@ use std::thread;
 use std::time::Duration;
 use world::parts::nanos;
 
-/// How often the harness looks whether a server has started.
+/// The interval at which the harness checks whether a server has started.
 const START_POLL: Duration = Duration::from_millis(1);
 
 /// How long the machines run while the first run waits in `heal` for clients that may never come.
 const HEAL_GRACE: Duration = Duration::from_secs(60);
 
-/// The most files of a failed test to keep, and the most bytes from the end of each.
+/// The most files of a failed test to keep.
 const MAX_FILES: usize = 32;
+/// The most bytes to keep from the end of each of those files.
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
 impl SharedRun {
@@ -101,7 +102,7 @@ impl SharedRun {
     /// `body` must outlive the simulation.
     #[expect(unsafe_code, reason = "a scoped thread would be joined, even if it never ends")]
     pub(super) async unsafe fn run_body(&self, body: Body<'_>) -> Verdict {
-        // The body of a plain test is ours, and calls `run_alone` itself.
+        // A plain test's body is Tribunal's own wrapper, which calls `run_alone` itself.
         if self.options().is_plain || !self.state().input.settings().solo {
             return body(self.clone()).await;
         }
@@ -119,7 +120,8 @@ impl SharedRun {
         self.run_alone(thread).await
     }
 
-    /// Runs `main` on the tester. It returns `None` after a panic, which ends the run by itself.
+    /// Runs `main` on the tester, and returns its verdict. If `main` returns `None`, as after a
+    /// panic, this never completes, and the panic ends the run.
     async fn on_tester(
         &self,
         thread: thread::Builder,
@@ -161,7 +163,7 @@ impl SharedRun {
                 kernel::sleep_until(kernel::now() + nanos(START_POLL));
             }
 
-            // After another restart, the thread of that start releases the packets.
+            // If the node has restarted again, the thread spawned for that start releases them.
             let state = shared.state();
             if state.topology[node].incarnation == incarnation {
                 let is_held = false;
@@ -182,8 +184,8 @@ impl SharedRun {
         if self.state().topology.tester().is_none() && !self.state().faults.is_healed() {
             tokio::time::sleep(HEAL_GRACE.max(self.options().time_to_start())).await;
 
-            // Wait on with the machines paused: minutes of heartbeats could exceed the deadline in
-            // real time.
+            // Pause the machines for the rest of the wait, because simulating minutes of heartbeats
+            // could exceed the real-time deadline.
             self.state().topology.pause_others(true);
             tokio::time::sleep(FINISH_TIMEOUT).await;
             self.state().topology.pause_others(false);
@@ -218,7 +220,7 @@ pub(super) fn test_files(tester: kernel::Id) -> Vec<(String, String)> {
     paths.into_iter().filter_map(read).take(MAX_FILES).collect()
 }
 
-/// Records what has set a solo case apart from an ordinary run of its test.
+/// Records whether a solo case had preemptions, and whether any of them was unusually long.
 pub(super) fn add_solo_facts(findings: &mut Findings, trace: &Trace) {
     let delays = trace.preemptions.iter().map(|own| own.preemption.delay);
     let Some(longest) = delays.max() else { return };
@@ -229,7 +231,7 @@ pub(super) fn add_solo_facts(findings: &mut Findings, trace: &Trace) {
     }
 }
 
-/// What a solo test has in place of clients.
+/// The substitute for the clients' declarations in a solo test.
 pub(super) struct SoloTest {
     /// A workload without operations.
     pub(super) workload: Workload,

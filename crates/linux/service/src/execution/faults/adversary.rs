@@ -1,8 +1,8 @@
 //! Schedules a case's faults, and applies them to the kernel's machines.
 //!
 //! `world` decides what each kind of fault does, and calls the [`Cluster`] methods here to do it. A
-//! fault *strikes* when it is injected, and all faults end at the *heal*. Starting or ending a
-//! process needs the state's lock to be free, so those actions are *deferred*.
+//! fault *strikes* when it is injected, and all faults end at the *heal*. A process can start or
+//! end only while the state is unlocked, so those actions are *deferred*: queued until then.
 //!
 //! The report counts how often each kind of fault was *effective*. In general, a fault is effective
 //! if a client's call was in progress while it lasted. A fault that ends a process is effective if
@@ -54,8 +54,8 @@ impl SharedRun {
 }
 
 impl State {
-    /// Schedules the case's preemptions, its end, its faults at system calls, and those at a time
-    /// that `is_due` selects.
+    /// Schedules the case's preemptions, heal, deadline and faults. Of the plan's timed faults,
+    /// only those that `is_due` selects are scheduled.
     pub(in crate::execution) fn plan_all(&mut self, is_due: fn(&Fault) -> bool) {
         self.set_schedules();
         self.arm(CountFrom::Start);
@@ -97,12 +97,12 @@ impl State {
         }
     }
 
-    /// Returns whether a fault that begins now hits a call. Without a workload, every fault counts.
+    /// Returns whether a fault that begins now overlaps a call. Always `true` without a workload.
     pub(in crate::execution) fn is_busy(&self) -> bool {
         self.clients.are_busy() || self.input.options.has_no_workload
     }
 
-    /// Ends the start of a system. Faults that are overdue are injected at once.
+    /// Ends the startup phase, and schedules the case's faults. Overdue ones are injected at once.
     pub(in crate::execution) fn allow_faults(&mut self) {
         if self.startup.end()
             && let Some(case) = self.input.case()
@@ -112,7 +112,7 @@ impl State {
         }
     }
 
-    /// Schedules the heal and the deadline at the case's times, and at no others.
+    /// Schedules the heal and the deadline at the case's times, replacing any earlier schedule.
     pub(in crate::execution) fn plan_end(&mut self) {
         let Some(case) = self.input.case() else { return };
         let heal_at = case.heal_at;

@@ -41,7 +41,7 @@ impl State {
         };
         let only = if let CountFrom::Fault { node, .. } = count_from { Some(node) } else { None };
         let is_due = |start: Option<Origin>, node: NodeId| {
-            // A count from a node's first boot is one from the start of the run.
+            // Counting from a node's first boot is the same as counting from the run's start.
             start.filter(|start| !matches!(start, Origin::Boot(_))) == origin
                 && only.is_none_or(|only| only == node)
         };
@@ -86,7 +86,7 @@ impl State {
         let Some(case) = self.input.case() else { return usual };
         let is_generated = case.faults.iter().any(|fault| Origin::Fault(fault.id) == cause);
 
-        // The group has lost all the data that `may_lose` allows, so this loses no write.
+        // The node's group has used up `may_lose`, so this power loss must keep every write.
         if is_generated && self.topology.is_protected(node) {
             return Loss::ByFile(Vec::new());
         }
@@ -127,7 +127,8 @@ impl State {
         }
     }
 
-    /// Traces one unsynced write. If it is lost, also records how a case can select it.
+    /// Traces one unsynced write. If the write is lost, also records how a case can select it.
+    /// `index_in_file` is its position among the unsynced writes to the same file.
     fn note_unsynced(&mut self, node: NodeId, cause: Origin, write: Unsynced, index_in_file: u32) {
         let index = self.trace.events.len();
         let kept = write.fate == Fate::Kept;
@@ -149,8 +150,8 @@ impl State {
             self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
         }
 
-        // Each rule of the file system that allows a loss is cited once in a run. Its evidence has
-        // a line of its own, because a story cuts long lines off.
+        // Explain each file system rule that permits a loss only once in a run. The rule's evidence
+        // gets its own event, because the printed trace truncates long lines.
         let mut evidence = Vec::new();
         for rule in write.rules() {
             let is_cited =

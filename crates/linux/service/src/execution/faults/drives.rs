@@ -27,8 +27,8 @@ impl SharedRun {
 }
 
 impl State {
-    /// Returns whether one of the case's faults may strike, as far as `may_lose` decides that. If
-    /// the fault destroys data, this takes its share of the allowance.
+    /// Returns `false` if `may_lose` protects the disk that the plan's fault at `index` would harm.
+    /// Bit rot that may strike before the heal is charged to the group's allowance.
     pub(super) fn claim_disk(&mut self, index: usize) -> bool {
         match self.faults.plan.fault(index).kind {
             Kind::BitRot { node, .. } if !self.topology.is_protected(node) => {
@@ -42,7 +42,7 @@ impl State {
         }
     }
 
-    /// Damages a file of a machine that is about to start, if a fault or the script has said so.
+    /// Corrupts a file of a machine that is about to start, if a fault or the script requested it.
     pub(in crate::execution) fn apply_rot(&mut self, node: NodeId) {
         let seed = self.input.seed();
         let machine = &mut self.topology[node];
@@ -77,14 +77,15 @@ impl State {
         machine.stalls.insert(id, kernel::now());
         control::stall_syncs(machine.id);
 
-        // A call may fail during the stall, before its end shows that a sync has waited.
+        // Count the fault as injected now: a call may fail because of it, but only the end of the
+        // stall reveals whether a sync was blocked.
         self.faults.note_injected(ServiceKind::StalledSync);
         if lasts < Duration::MAX {
             self.agenda.add(kernel::now().saturating_add(nanos(lasts)), Due::ResumeSyncs(id));
         }
     }
 
-    /// Ends the stall with an id, unless it has ended.
+    /// Ends the stall with this id. Does nothing if it has already ended.
     pub(in crate::execution) fn resume_syncs(&mut self, id: u32) {
         let stalled =
             self.topology.nodes().find(|node| self.topology[*node].stalls.contains_key(&id));

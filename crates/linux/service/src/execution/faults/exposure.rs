@@ -1,10 +1,12 @@
-//! Decides whether the faults so far excuse a failed call or an odd reply.
+//! Decides whether the faults so far excuse a failed call or an unexpected reply.
 //!
-//! `available_during` requires answers only as long as all faults have been of its kinds.
+//! `available_during` requires calls to be answered only while every fault so far is of a kind that
+//! it lists. For example, if it lists only pauses, a failed call after a pause is a violation, but
+//! one after a pause and a crash is not.
 //!
-//! The judge of `[requests]` excuses an odd reply only if a fault can have caused it. A preemption
-//! or a *hold*, which delays one step so that another request overtakes it, is no such fault: a
-//! healthy system meets those schedules too.
+//! The checker of `[requests]` excuses an unexpected reply only if a fault can have caused it.
+//! Preemptions and *holds*, which delay one step so that another request overtakes it, do not count
+//! as faults, because a healthy system sees such schedules too.
 
 use crate::evidence::Fact;
 use crate::evidence::recovery::{Asked, RequiredCall, Response};
@@ -22,8 +24,8 @@ use std::time::Duration;
 use world::parts::fault_words;
 use world::{Call, Faults};
 
-/// A longer hold is a *stall*. The sweep uses one in place of a pause, to make timeouts and leases
-/// expire, and only if the test allows pauses. So a stall is a fault.
+/// The longest hold that is not a fault. A longer one is a *stall*, which the systematic search
+/// uses in place of a pause to make timeouts and leases expire, if the test allows pauses.
 const LONGEST_HOLD: Duration = Duration::from_secs(1);
 
 /// Returns whether an anchor delays a step for so long that it counts as a fault.
@@ -37,7 +39,7 @@ impl State {
         self.has_had_fault_besides(Faults::NONE)
     }
 
-    /// Returns whether a fault of another kind than these has taken effect.
+    /// Returns whether a fault whose kind is not in `kinds` has taken effect.
     pub(in crate::execution) fn has_had_fault_besides(&mut self, kinds: Faults) -> bool {
         // The kernel records some faults itself, so read its pending records first.
         self.catch_up();
@@ -48,7 +50,7 @@ impl State {
             || self.has_stalled()
     }
 
-    /// Returns whether the case has a stall, and that has begun.
+    /// Returns whether the case has a stall, and the trace shows that a hold has begun.
     pub(in crate::execution) fn has_stalled(&self) -> bool {
         let mut anchors = self.input.anchors();
         let mut payloads = self.trace.events.iter().flat_map(|event| &event.data);
@@ -57,7 +59,8 @@ impl State {
             && payloads.any(|data| matches!(data, EventData::Story(Meaning::Preemption)))
     }
 
-    /// Judges the end of an operation, if the test requires answers under all the faults so far.
+    /// Checks a finished call against `available_during`. `failure` is the reason why the call
+    /// failed, or `None` if it succeeded.
     pub(in crate::execution) fn check_availability(
         &mut self,
         client: NodeId,
@@ -78,7 +81,7 @@ impl State {
         let is_checked = !required.is_empty() || has_requests && is_set;
         let Some(case) = self.input.case().filter(|_| is_checked) else { return };
 
-        // An operator's command may be refused by a healthy server, such as by a follower.
+        // A healthy server, such as a follower, may reject an `admin` command.
         let is_admin = |own: &Call<Data>| own.id == call && roles::admin_name(&own.op).is_some();
         if self.input.options.servers.is_some() && case.calls.iter().any(is_admin) {
             return;
@@ -92,11 +95,12 @@ impl State {
                 || self.findings.has(&Fact::IoError)
                 || has_requests && self.has_stalled();
 
-        // A test need not wait for its servers' first start. Requests begin only after that.
+        // Until a call has succeeded, the servers may still be starting, because a test need not
+        // wait for them. `[requests]` does wait, so it gets no such excuse.
         let is_starting =
             !has_requests && kinds.is_empty() && self.clients.operations().succeeded == 0;
 
-        // No server can prevent an error that a fault gives the client itself.
+        // The server is not to blame for an error reply that a fault sent to the client.
         let is_answered_by_fault =
             failure.is_some() && self.faults.service.answered.contains(&client);
 
@@ -125,8 +129,8 @@ impl State {
             self.topology.name(client)
         );
 
-        // A system may reject such a request without any fault too. So `evidence::recovery` judges
-        // it after the run.
+        // A system may reject this request even without faults, so `evidence::recovery` judges a
+        // rejection after the run. Any other failure is a violation now.
         match asked.filter(Asked::is_fail) {
             Some(asked) => {
                 self.driven.recovery.observed.required.push(RequiredCall { asked, text })

@@ -6,12 +6,12 @@
 //! - `service_faults`: injects the faults that only services have
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `drives`: stalled syncs, and damaged files
-//! - `exposure`: what the faults so far can have done to the results
+//! - `exposure`: decides whether the faults so far excuse a failed call
 //! - `operator`: runs `leave` and `join` for the replacement of a member
-//! - `replacements`: what that does to the member's machine
-//! - `preemptions`: of the nodes' and clients' threads
+//! - `replacements`: stops and restarts the machine of the member that is replaced
+//! - `preemptions`: sets the preemption schedules of nodes and clients
 //! - `schedules`: converts preemptions between a case's types and the kernel's
-//! - `probes`: `mark` and `buggify`
+//! - `probes`: implements `mark` and `buggify`
 
 pub(super) mod adversary;
 pub(super) mod disks;

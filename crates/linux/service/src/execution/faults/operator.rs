@@ -6,9 +6,10 @@
 //! 3. After the fault's time, or at the heal, it repeats `join`.
 //! 4. It starts the member on its initial disk, and waits until that is ready.
 //!
-//! The operator works on the body's machine, which no fault affects. A change that keeps failing
-//! long after the heal is given up. That may be a bug of the system or of the test's command, so it
-//! only makes the campaign's verdict unknown. The case goes on, to see whether clients are served.
+//! The operator runs on the machine of the test's body, which no fault affects. It gives up on a
+//! change that still fails long after the *heal*, the end of all faults. The bug may be in the
+//! system or in the test's command, so this only makes the search's verdict unknown. The case
+//! continues, to check that clients are still served.
 
 use crate::evidence::Fact;
 use crate::execution::findings::panics::block_on;
@@ -25,10 +26,11 @@ use tokio::time::{sleep, timeout};
 use world::EventKind;
 use world::parts::nanos;
 
-/// How long a change may keep failing without faults. A failover may still be under way.
+/// How long to retry a change after the faults have ended, since a failover may still be under way.
 const PATIENCE: Duration = Duration::from_secs(120);
-/// The first and the longest pause once every server has had an attempt.
+/// The delay before retrying, after every server has been tried once. It doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// The longest delay before retrying a change.
 const MAX_PAUSE: Duration = Duration::from_secs(4);
 
 /// One attempt at a change.
@@ -36,7 +38,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(4);
 pub struct Step {
     /// Whether the member leaves or joins.
     pub kind: ChangeKind,
-    /// The machine that does.
+    /// The machine that leaves or joins.
     pub member: NodeId,
     /// The member to ask.
     pub server: NodeId,
@@ -47,10 +49,10 @@ pub trait Operator {
     /// Returns whether the test says how a member joins.
     fn can_join(&self, member: NodeId) -> bool;
 
-    /// Makes one attempt. An error completes a sentence about it, as in "ends with status 1".
+    /// Makes one attempt. The error is a phrase for the trace, such as "ends with status 1".
     fn attempt(&self, step: Step) -> impl Future<Output = Result<(), String>>;
 
-    /// Waits until a machine is ready, or lost.
+    /// Waits until a machine is ready, or stays down as `may_lose` allows.
     fn await_ready(&self, node: NodeId) -> impl Future<Output = ()>;
 }
 
@@ -69,7 +71,7 @@ impl SharedRun {
         self.state().end_replacement(outcome);
     }
 
-    /// Makes a member leave and, if the test says how, join again. Returns the fact for the report.
+    /// Removes a member and, if the test defines `join`, adds it again. Returns the fact to report.
     async fn replace(&self, operator: &impl Operator, member: NodeId) -> Result<Fact, String> {
         self.leave(operator, member).await?;
         if !operator.can_join(member) {
@@ -87,7 +89,8 @@ impl SharedRun {
         Ok(Fact::Replaced)
     }
 
-    /// Tries the commands in the first run, where a failure is a mistake in the test.
+    /// Tries `leave` and `join` in the first run, which has no faults. A failure there is a mistake
+    /// in the test.
     pub(in crate::execution) async fn rehearse(
         &self,
         operator: &impl Operator,
@@ -117,7 +120,7 @@ impl SharedRun {
     async fn await_damaged(&self, operator: &impl Operator, member: NodeId) {
         let mut checked = Vec::new();
         loop {
-            // One may restart during the wait for another, so repeat until none has.
+            // A peer may restart while another is awaited, so repeat until a pass sees no restart.
             let damaged = damaged_peers(&self.state().topology, member);
             if damaged == checked && damaged.iter().all(|peer| peer.incarnation.is_some()) {
                 return;
@@ -161,7 +164,7 @@ impl SharedRun {
                     return Ok(());
                 }
 
-                // It is normal for a member to refuse its own removal.
+                // A member often refuses its own removal, so prefer another server's error.
                 if server != member || last.is_none() {
                     last = Some(text);
                 }
@@ -179,7 +182,8 @@ impl SharedRun {
         }
     }
 
-    /// Gives a Rust test's group one of its closures. The first starts the operator.
+    /// Registers a Rust test's `leave` or `join` closure for a node's group. The first registration
+    /// of a run starts the operator.
     pub(crate) fn on_change(&self, node: NodeId, kind: ChangeKind, change: Change) {
         if kind == ChangeKind::Leave {
             self.allow_leaving(node);
@@ -212,11 +216,11 @@ impl SharedRun {
 #[derive(PartialEq, Eq)]
 struct DamagedPeer {
     node: NodeId,
-    /// The number of its process, or `None` if it is down.
+    /// The incarnation of its running process, or `None` if it is down.
     incarnation: Option<u32>,
 }
 
-/// Returns the other members that `may_lose` could still excuse.
+/// Returns the other members that have a damaged disk, if the group sets `may_lose`.
 fn damaged_peers(topology: &Topology, member: NodeId) -> Vec<DamagedPeer> {
     let mut peers = topology.members(member);
     peers.retain(|peer| *peer != member && !topology.is_gone(*peer));
@@ -234,8 +238,9 @@ fn can_spare(topology: &Topology, member: NodeId) -> bool {
     !topology.is_protected(member) && !topology.is_gone(member)
 }
 
-/// Returns the members that might carry out a change. The one that leaves comes last, because
-/// it may exit before it answers, but it may also be the only one that is allowed to.
+/// Returns the running, unpaused members, in the order in which to ask them for a change. `member`
+/// comes last, because it may exit before it answers. It is still included, because it may be the
+/// only one that accepts the change.
 fn servers_for(topology: &Topology, member: NodeId) -> Vec<NodeId> {
     let mut servers = topology.members(member);
     servers.retain(|server| {
@@ -273,7 +278,7 @@ impl Operator for Closures {
         result.map_err(|(Failure::Fail(why) | Failure::Info(why))| why)
     }
 
-    /// A Rust test has no sign of readiness, so this allows for its `startup_time`.
+    /// Sleeps until the node's `startup_time` has passed, since a Rust test has no readiness check.
     async fn await_ready(&self, node: NodeId) {
         let ready_at = self.0.state().topology[node].ready_at;
         sleep(Duration::from_nanos(ready_at.saturating_sub(kernel::now()))).await;

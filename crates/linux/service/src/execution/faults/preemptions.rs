@@ -1,6 +1,6 @@
-//! Passes a case's preemptions to the kernel, and collects what its breakpoints have seen.
+//! Passes a case's preemptions to the kernel, and collects what the breakpoints have observed.
 //!
-//! A *preemption* holds a thread up, so that others overtake it. It happens at a system call, or at
+//! A *preemption* suspends a thread, so that others overtake it. It happens at a system call, or at
 //! a *breakpoint* on an atomic access. A machine's *schedule* says which preemptions it gets.
 //!
 //! A case *lists* some preemptions, and draws others at random. The random ones are faults, so they
@@ -16,7 +16,7 @@ use crate::scenario::races::{self, Survey};
 use kernel::{Load, Schedule, control};
 use node::NodeId;
 
-/// A slow machine is held up at one in this many system calls.
+/// A slow machine is preempted at one in this many system calls.
 const SLOW_ONE_IN: u32 = 8;
 /// The `one_in` of a machine without random preemptions at system calls.
 const NEVER: u32 = 0;
@@ -57,13 +57,14 @@ impl State {
         }
     }
 
-    /// Returns the schedule of a client, or with `None` that of the node with these choices.
+    /// Builds the schedule of `client`, or of the node that has these choices if `client` is
+    /// `None`.
     fn schedule_of(&self, choices: &Choices, client: Option<u16>) -> Schedule {
         let is_node = client.is_none();
         let has_faults = !self.faults.are_over();
 
-        // Preemptions are often all that goes wrong in a solo test. So a run that branches off
-        // without faults, as `tribunal why` makes it, must lose the listed ones too.
+        // In a solo test (one without clients), preemptions are often the only disturbance. So when
+        // `tribunal why` continues such a run without faults, it drops the listed ones too.
         let are_cancelled = self.input.settings().solo && self.faults.has_branched();
         let listed =
             choices.preempt.iter().filter(|listed| listed.client == client && !are_cancelled);
@@ -107,10 +108,10 @@ impl State {
     }
 }
 
-/// Records what the breakpoints have seen, and returns the places for further preemptions.
+/// Records what the breakpoints have observed, and returns candidate places for more preemptions.
 ///
-/// Those are from the first machine with breakpoints. The systematic search for races, which uses
-/// them, sets breakpoints on one machine only.
+/// The places come from the first machine that has breakpoints. Their user, the systematic search
+/// for races, sets breakpoints on only one machine.
 pub(in crate::execution) fn survey(
     input: &Input,
     topology: &Topology,

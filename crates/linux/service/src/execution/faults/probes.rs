@@ -26,7 +26,7 @@ pub(in crate::execution) fn install() {
     probe::install_claims(|claim| in_run(|state, machine| state.check_claim(machine, claim)));
 }
 
-/// Runs `action` with the calling thread's machine, if the thread is part of a run.
+/// Runs `action` with the calling thread's machine. Returns `T::default()` outside a run.
 fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
     match (kernel::here(), SharedRun::current()) {
         (Some(machine), Some(shared)) => {
@@ -47,7 +47,7 @@ impl State {
     }
 
     fn check_claim(&mut self, machine: kernel::Id, claim: &probe::Claim<'_>) {
-        // A body without a script has no column of its own, so it gets the next one.
+        // A body without a script has no column, so use the number after the last client's.
         let node = self.topology.column(machine).unwrap_or(self.topology.body());
         let source = format!("{}:{}", claim.location.file(), claim.location.line());
         if let Some(violation) =

@@ -1,4 +1,6 @@
 //! Moves a member's machine through the stages of its replacement, as the `operator` asks.
+//!
+//! The member leaves its cluster, is stopped, joins again, and restarts on its initial disk.
 
 use crate::evidence::Fact;
 use crate::execution::state::State;
@@ -12,7 +14,8 @@ use world::parts::{Cluster as _, ServiceKind, nanos};
 use world::{EventKind, Origin};
 
 impl State {
-    /// Hands a fault that has struck to the operator.
+    /// Asks the operator to replace a node, for the fault with this id. Does nothing if the node
+    /// cannot leave, has no peers, or the run has already had a replacement.
     pub(super) fn order_replacement(&mut self, node: NodeId, fault: u32) {
         let may_leave = self.topology.group(node).is_some_and(|group| group.may_leave);
         let has_peers = self.topology.members(node).len() > 1;
@@ -21,14 +24,14 @@ impl State {
         }
     }
 
-    /// Tells the tasks and the scheduler of a new stage.
+    /// Sets the replacement's stage, and wakes the waiting tasks and the scheduler.
     fn enter(&mut self, stage: Stage) {
         self.topology.membership.ordered().stage = stage;
         self.notify();
         control::interrupt();
     }
 
-    /// Adds a line in the member's column.
+    /// Adds an event to the trace, attributed to the member and its replacement fault.
     pub(super) fn note_replacement(&mut self, what: EventKind, text: String) {
         let Replacement { node, fault, .. } = *self.topology.membership.ordered();
         self.note(what, node, Some(Origin::Fault(fault)), &text, || text.clone());
@@ -40,7 +43,7 @@ impl State {
         self.input.service_fault(id).map(|(_, fault)| fault.effect)
     }
 
-    /// Excuses the member, because `leave` is about to be tried.
+    /// Enters the stage `Leaving`, just before `leave` is tried. The member may exit from now on.
     pub(super) fn begin_leaving(&mut self) {
         let node = self.topology.membership.ordered().node;
         if let Some(effect) = self.replacement_effect() {
@@ -79,8 +82,8 @@ impl State {
         }
     }
 
-    /// Starts the member on its initial disk. Whatever had damaged the old one is gone with it, so
-    /// `may_lose` excuses no failure of this start.
+    /// Starts the member on its initial disk. That disk is undamaged, so `may_lose` does not excuse
+    /// a failure of this start.
     pub(super) fn start_member(&mut self) {
         let Replacement { node, fault, .. } = *self.topology.membership.ordered();
         let text = format!("{} has joined, with its initial disk", self.topology.name(node));
@@ -96,7 +99,7 @@ impl State {
         self.boot(node);
     }
 
-    /// Ends the operator's work. `outcome` is what the report should know of it.
+    /// Marks the replacement as over, and records its `outcome` for the report, if there is one.
     pub(super) fn end_replacement(&mut self, outcome: Option<Fact>) {
         if let Some(fact) = outcome {
             self.findings.add(fact);

@@ -1,8 +1,8 @@
 //! Injects the faults that only services have, for a case or for a script.
 //!
-//! Such a fault is *started* when it is armed or injected, and *hits* when it first takes effect.
-//! For one on a connection or a name, only the kernel's records show that. A *rollout* deploys a
-//! version to one machine after another, each when the previous one is ready.
+//! Such a fault is *started* when it is armed or injected, and *hits* when it first takes effect. A
+//! fault on a connection or a DNS name hits only when the kernel records that it affected one. A
+//! *rollout* deploys a version to one machine after another, each when the previous one is ready.
 
 use crate::evidence::Fact;
 use crate::execution::state::agenda::{Due, FIRST_STOP};
@@ -19,11 +19,12 @@ use std::time::Duration;
 use world::parts::{Cluster as _, ServiceKind, Syscall, boot_later, nanos};
 use world::{Edge, EventKind, Origin};
 
-/// The last two bytes of the first address that a machine moves to: 100 and 1.
+/// The last two bytes of the first new address given to a machine, `10.1.100.1`.
 const FIRST_NEW_ADDRESS: usize = 100 << 8 | 1;
 
 impl SharedRun {
-    /// Injects a scripted fault. For one on a connection, `peer` is the other end, if that matters.
+    /// Injects a scripted fault. For a connection fault, `peer` is the other end, or `None` for
+    /// any.
     pub(crate) fn inject(&self, node: NodeId, peer: Option<NodeId>, effect: Effect) {
         let mut state = self.state();
         let has_upgrade = state.topology[node].upgrade.is_some();
@@ -55,7 +56,8 @@ impl SharedRun {
 }
 
 impl State {
-    /// Schedules the case's faults that count from a call, or else from the start of the run.
+    /// Schedules the service faults that are timed from the start of `call`, or from the start of
+    /// the run if `call` is `None`.
     pub(in crate::execution) fn plan_service_faults(&mut self, call: Option<u32>) {
         let start = if call.is_some() { kernel::now() } else { 0 };
         for (_, ServiceFault { id, since_call, at, effect }) in self.input.service_faults() {
@@ -79,8 +81,8 @@ impl State {
         }
     }
 
-    /// Starts one of the case's faults on a connection, and returns it. The kernel injects it at
-    /// the event of its anchor.
+    /// Marks the case's connection fault `id` as started, and returns it for the kernel to inject
+    /// at the anchor's event. Returns `None` if `id` is not a connection fault.
     pub(in crate::execution) fn arm_break(&mut self, id: u32) -> Option<ConnectionFault> {
         let (node, ServiceFault { effect, .. }) = self.input.service_fault(id)?;
         let Effect::Break { phase, nth, breakage } = effect else { return None };
@@ -97,7 +99,7 @@ impl State {
         for (_, fault) in faults.filter(|(target, _)| *target == node) {
             let Effect::EarlyCrash { change: nth, .. } = fault.effect else { continue };
 
-            // The crash comes after the nth change to the disk, or with 0 after a time.
+            // Crash after the nth change to the disk. An `nth` of 0 means after `fault.at` instead.
             if nth == 0 {
                 let at = kernel::now().saturating_add(nanos(fault.at));
                 self.agenda.add(at, Due::ServiceFault(fault.id));
@@ -127,14 +129,14 @@ impl State {
         }
     }
 
-    /// Carries out one of the case's faults. Those name no peer.
+    /// Injects one of the case's faults. Unlike scripted faults, these never name a peer.
     fn inject_generated(&mut self, node: NodeId, id: u32, effect: Effect) {
         let peer = None;
         let is_scripted = false;
         self.inject(node, peer, id, effect, is_scripted);
     }
 
-    /// Carries out a fault. One that changes how its machine starts also restarts that.
+    /// Injects a fault. If it changes how the machine starts, this also restarts the machine.
     fn inject(
         &mut self,
         node: NodeId,
@@ -214,7 +216,8 @@ impl State {
         machine.host.paused = None;
         machine.host.boot = origin;
 
-        // An early crash gives no warning, and a deployment always does.
+        // An early crash is always a kill. Other faults stop the program gracefully if it has a
+        // grace period.
         machine.is_stop_planned =
             Some(machine.grace.is_some() && effect.kind() != ServiceKind::EarlyCrash);
         self.kill(node, origin);
@@ -222,8 +225,8 @@ impl State {
         boot_later(self, node, down);
     }
 
-    /// Records that a fault takes effect, and the machine that it stops. Returns whether that is
-    /// the first time.
+    /// Records that the fault `id` took effect at `at`. `stops` is the machine that it stops, if
+    /// any. Returns `false`, and records nothing, unless this is a started fault's first hit.
     pub(in crate::execution) fn note_hit(
         &mut self,
         id: u32,
@@ -238,7 +241,7 @@ impl State {
         true
     }
 
-    /// Lets a rollout that has begun go on after the heal, until it is complete.
+    /// Queues the remaining deployments of a rollout that began before the heal, so that it ends.
     pub(in crate::execution) fn finish_rollout(&mut self) {
         let mut started = self.faults.service.started().values();
         if !started.any(|fault| fault.kind == ServiceKind::Upgrade && !fault.is_scripted) {
@@ -299,7 +302,7 @@ impl State {
         let is_job = machine.is_job_running.is_some();
         self.catch_up();
 
-        // A job mostly changes the disks of other machines, so only its time says how far it is.
+        // A job mostly changes other machines' disks, so its progress is measured only in time.
         let is_change = |event: &&RunEvent| {
             let is_on_disk =
                 matches!(event.data, Some(EventData::Syscall(call)) if call != Syscall::Send);
@@ -311,7 +314,7 @@ impl State {
         self.topology.update_group(node, |group| group.first_start = group.first_start.max(start));
     }
 
-    /// Records the kinds that the case or the script has asked for.
+    /// Records as facts the kinds of service faults that the case or the script has requested.
     pub(in crate::execution) fn add_drawn_kinds(&mut self) {
         let planned = self.input.service_faults().into_iter().map(|(_, fault)| fault.effect.kind());
         let started = self.faults.service.started().values().map(|fault| fault.kind);
@@ -323,8 +326,8 @@ impl State {
     /// Describes the case's faults that have not occurred, which shows that a saved case has
     /// drifted.
     ///
-    /// Most faults must have hit. One on a name, a stall and small buffers only need to have
-    /// started, even if no lookup, sync or long message has met them.
+    /// Most faults must have hit. DNS faults, stalls and small buffers only need to have started,
+    /// even if they affected no lookup, sync or long message.
     pub(in crate::execution) fn missed_service_faults(&self) -> Vec<String> {
         let has_occurred = |started: &Started| {
             use ServiceKind::{Dns, SmallBuffers, StalledSync};

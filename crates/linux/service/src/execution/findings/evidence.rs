@@ -25,7 +25,7 @@ impl State {
         self.note_injection_at(kernel::now(), kind.into(), stops, is_scripted);
     }
 
-    /// Like [`note_injection`](Self::note_injection), for a fault of any kind and an earlier time.
+    /// Records the injection of a fault of any kind at the time `at`, which may be in the past.
     pub(in crate::execution) fn note_injection_at(
         &mut self,
         at: u64,
@@ -54,7 +54,7 @@ impl State {
         }
     }
 
-    /// Reports what the kernel has seen a command do since this was last called for it.
+    /// Records the sends and the observed file changes of the command `by` since the last call.
     pub(in crate::execution) fn observe(&mut self, by: Role) {
         self.catch_up();
         let client = by.client().unwrap_or(self.topology.client_count());
@@ -71,7 +71,8 @@ impl State {
         }
     }
 
-    /// Reports the latest transfer, if a command sends or reads what a node has sent.
+    /// Records the latest transfer as evidence if it is a command's send, or a command's read of
+    /// bytes that a node has sent.
     pub(in crate::execution) fn note_reply(&mut self) {
         let [earlier @ .., latest] = &self.trace.transfers[..] else { return };
         if !self.input.options.client_kind.is_program() {
@@ -105,7 +106,7 @@ impl State {
         ))
     }
 
-    /// Records the errors that calls which are not simulated have returned.
+    /// Records the assumed errors that unsimulated system calls have returned.
     pub(in crate::execution) fn add_assumptions(&mut self) {
         for fact in assumptions() {
             self.findings.add(fact);
@@ -126,6 +127,7 @@ impl State {
         let effects = effects.and(self.faults.service.effects());
         self.add_drawn_kinds();
 
+        // The only node is the one on which a test without clients runs its own body.
         let is_alone = self.topology.tester().is_some() && self.topology.node_count() == 1;
         let mut evidence = judge(&self.findings.collector.take_events(effects, is_alone));
         evidence.faults_end =
@@ -147,7 +149,8 @@ impl State {
         evidence
     }
 
-    /// Names the groups at the ends of a link, unless it is the test's own, which no fault hits.
+    /// Returns a fact that names the groups at both ends of an HTTP link. Returns `None` for a link
+    /// of the test's body, which no fault affects.
     fn http_fact(&self, link: kernel::HttpLink) -> Option<Fact> {
         if [link.caller, link.server].contains(&kernel::Id::TEST) {
             return None;
@@ -161,7 +164,7 @@ impl State {
     }
 }
 
-/// Returns the errors that calls which are not simulated have returned so far.
+/// Returns a fact for each assumed error that an unsimulated system call has returned so far.
 pub(in crate::execution) fn assumptions() -> impl Iterator<Item = Fact> {
     control::assumptions().into_iter().map(|(call, error)| Fact::Unsimulated(call, error.into()))
 }

@@ -1,8 +1,8 @@
 //! Notices failovers, so that a report can say whether the search has reached any.
 //!
-//! A machine is *out* if it is halted, or cut off from most of its group. In a failover, calls fail
-//! while one is out, and then succeed although it still is. This file collects what has happened to
-//! the calls and the machines, and `state::failovers` has the exact rule.
+//! A machine is *out* if it is halted, or cut off from at least half of its running group. In a
+//! *failover*, calls fail while a machine is out, and later succeed before that machine returns.
+//! This file gathers the calls' results and the machines' states. `state::failovers` has the rule.
 
 use crate::evidence::Fact;
 use crate::execution::state::State;
@@ -18,26 +18,27 @@ impl State {
     pub(in crate::execution) fn finish_call(&mut self, id: u32, is_answered: bool) {
         self.clients.queues.finish(id, is_answered);
 
-        // Other programs choose their own servers.
+        // Without `servers`, a system's clients pick their own servers, so a call's target is
+        // unknown.
         let knows_servers = self.input.options.servers.is_some() || !self.input.is_system();
         if knows_servers && self.topology.node_count() > 1 {
             self.watch_failover(id, is_answered);
         }
     }
 
-    /// Passes a call that has ended to the rule. Returns `None` if the call shows nothing about a
-    /// failover, as when its client cannot reach its server.
+    /// Passes a finished call to `state::failovers`. Returns `None` if the call says nothing about
+    /// a failover, as when its client cannot reach its server.
     fn watch_failover(&mut self, id: u32, is_answered: bool) -> Option<()> {
         let out = Vec::from_iter(self.topology.nodes().filter(|node| self.is_out(*node)));
 
-        // A drawn case numbers its calls in order, which saves a search.
+        // A generated case numbers its calls in order, so try the index `id` before searching.
         let calls = &self.input.case()?.calls;
         let mut candidates = calls.get(id as usize).into_iter().chain(calls);
         let call = candidates.find(|call| call.id == id)?;
 
         // The kind of a call is its role, or the first word of its operation, such as `Put`.
         let kind = match self.input.options.servers {
-            // An `admin` command may fail or succeed whoever leads.
+            // Skip `admin` commands, whose results do not depend on which machine leads.
             Some(_) => CallRole::of(&call.op, &[])?.name().to_owned(),
             // The kind matters only during an outage.
             None if out.is_empty() => String::new(),
@@ -68,7 +69,7 @@ impl State {
         Some(())
     }
 
-    /// Passes on the faults that have begun or ended since the previous call.
+    /// Tells `state::failovers` of the faults and restarts since the previous call.
     fn note_changes(&mut self) {
         let failovers = &mut self.clients.failovers;
 
@@ -97,7 +98,7 @@ impl State {
             return false;
         }
 
-        // A standby loses nothing by being cut off from a primary that has stopped.
+        // Count only running members: a standby is not out just because its primary has stopped.
         members.retain(|member| !self.topology[*member].is_halted());
         let is_linked = |other: &&NodeId| {
             **other == node || self.is_connected(node, **other) && self.is_connected(**other, node)
@@ -106,7 +107,7 @@ impl State {
             || 2 * members.iter().filter(is_linked).count() <= members.len()
     }
 
-    /// Returns the facts about failovers, once the run has ended.
+    /// Returns the groups whose members have exchanged data, and the longest failover, as facts.
     pub(super) fn failover_facts(&self) -> Vec<Fact> {
         let mut links = BTreeSet::new();
         for Transfer { address, .. } in

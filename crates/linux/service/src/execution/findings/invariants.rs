@@ -1,7 +1,8 @@
 //! Compares the claims of `probe::agree` and `probe::never_decreases`.
 //!
-//! A claim checks something only if it meets an earlier one that could differ. So the evidence says
-//! whether each invariant was compared, and a report can tell that from one that was merely called.
+//! A *claim* is one call of either function. It checks something only if there is an earlier claim
+//! that could have differed, such as another node's value for the same key. So the evidence records
+//! whether each invariant was compared, or only called.
 
 use crate::evidence::Fact;
 use crate::execution::state::findings::Findings;
@@ -27,7 +28,8 @@ impl Findings {
         shape: Shape<'_>,
         source: String,
     ) -> Option<Verdict> {
-        // A preempted thread runs on for a moment after its crash, when its writes have no effect.
+        // Ignore claims from a crashed machine. A preempted thread can run briefly after its crash,
+        // when its writes no longer have any effect.
         let machine = topology.get(node);
         if machine.is_some_and(|machine| !machine.up && machine.incarnation > 0) {
             return None;
@@ -88,12 +90,13 @@ impl Findings {
     }
 }
 
-/// Masks a key or a value. That precedes any cut, because it would miss a part of a secret.
+/// Masks the secrets in a key or a value, and puts it on one line. Call this before truncating,
+/// because a truncated secret might not be recognized.
 fn cleaned(text: &str) -> String {
     one_line(&crate::execution::secrets::masked(text))
 }
 
-/// Shortens two values, and keeps their first difference.
+/// Truncates two values so that their first difference stays visible.
 fn excerpts(values: [String; 2]) -> [String; 2] {
     let pairs = values[0].chars().zip(values[1].chars());
     let shared = pairs.take_while(|(one, other)| one == other).count();

@@ -1,7 +1,8 @@
 //! Detects runs that hit a limitation of the harness: shared statics, or writes outside the disks.
 //!
-//! Nodes that are closures run in one real process, so they share its statics, and a crash resets
-//! none. A *stray write* changes a path outside a node's folder, where no disk fault applies.
+//! Nodes that are closures run in one real process, so they share its statics, and a simulated
+//! crash resets none of them. A *stray write* changes a path outside a node's folder, where no disk
+//! fault applies.
 
 use crate::evidence::Fact;
 use crate::evidence::strays::stray_warning;
@@ -52,8 +53,8 @@ pub(in crate::execution) fn discount_statics(findings: &Findings, verdict: Verdi
     ))
 }
 
-/// Returns the line of a failure's message about the user's statics, if processes have shared
-/// any that have changed.
+/// Returns a note for a failure's message that lists the user's modified statics. It is empty if no
+/// static has changed, or if closures were started at most once.
 pub(in crate::execution) fn note_on_statics(findings: &Findings, topology: &Topology) -> String {
     let has_restart = topology.machines().any(|machine| machine.lives > 1);
     let effect = match findings.collector.closures {

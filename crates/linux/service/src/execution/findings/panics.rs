@@ -5,8 +5,9 @@
 //! - Any other panic is a violation. With `allow_caught_panics`, a panic is a violation only if it
 //!   ends the main future of a node, a client or the test's body.
 //!
-//! A service usually stops when its core task dies, so a panic outranks the violation that follows
-//! it. Otherwise all of a library's assertions would have the signature of that exit.
+//! A service usually exits when its core task panics, so the panic takes precedence over the
+//! violation that follows. Otherwise, different assertion failures would all get the signature of
+//! that exit.
 //!
 //! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
 
@@ -57,7 +58,7 @@ struct Panic {
     uncaught: bool,
     machine: Option<kernel::Id>,
     at: u64,
-    /// Whether the run had failed before.
+    /// Whether the run already had a verdict when the panic began.
     is_late: bool,
 }
 
@@ -202,8 +203,8 @@ pub(in crate::execution) fn wake_on_failure(body: &Waker) {
     panics().body = Some(body.clone());
 }
 
-/// Returns the verdict if a panic has failed the run, and moves the run's panics to the trace.
-/// That verdict replaces a later violation of the engine's.
+/// Moves the run's panics to the trace, and returns a verdict if one of them has failed the run. A
+/// violation that the harness found after that panic is reported as its consequence.
 pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
     let State { input: Input { options, .. }, topology, trace, findings, .. } = state;
     let (failure, seen) = {
@@ -224,7 +225,7 @@ pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
     let mut anomaly = describe_panic(topology, options, &panic);
     let later = if panic.is_late { None } else { findings.take_violation() };
     match later {
-        // The exit of its machine has already been named after it.
+        // The machine's exit was already attributed to this panic, so keep that fuller report.
         Some(later) if later.signature() == anomaly.signature() => {
             anomaly = later;
         }
@@ -241,8 +242,8 @@ pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
     Some(Verdict::Violated(anomaly))
 }
 
-/// Returns the panic that has probably made a closure exit, among those since this time: the
-/// one that fails the run, or else the last.
+/// Returns the likely cause of a closure's exit, among the node's panics from `since` on: the panic
+/// that fails the run, or else the latest.
 pub(in crate::execution) fn panic_before_exit(
     topology: &Topology,
     options: &Options,
@@ -281,7 +282,7 @@ impl Panic {
 
     /// Returns whether the harness raised the panic.
     fn is_internal(&self, options: &Options) -> bool {
-        // A system has no Rust code of the user's.
+        // A `tribunal.toml` runs none of the user's Rust code in this process.
         options.client_kind.is_system() || kernel::is_harness_source(&self.file)
     }
 

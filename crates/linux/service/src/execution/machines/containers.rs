@@ -117,16 +117,16 @@ impl SharedRun {
             }
         }
 
-        // Cases skip this start, so forget what it has shown, such as whether the container
-        // listens.
+        // Cases skip this start, so restore the container's earlier state. That discards what was
+        // learned here, such as whether it listens.
         self.state().topology[node].container = Some(container);
         self.end_step(machine, step, began);
     }
 
-    /// Waits until a container listens on a port of its Compose file, or on any if that has none.
-    /// Returns whether it does.
+    /// Waits until a container listens on a port that its Compose file declares, or on any port if
+    /// none is declared. Returns whether it listens.
     ///
-    /// `is_only_sign` says that the test has no `ready`, so that nothing else shows readiness.
+    /// `is_only_sign` means that the test sets no `ready`, so only a port can show readiness.
     pub(in crate::execution) async fn await_listener(
         &self,
         node: NodeId,
@@ -158,16 +158,17 @@ impl SharedRun {
         };
 
         // A container with a declared port must listen. So must a first start that has no other
-        // sign of readiness, because stopping it too early would leave half of its files.
+        // sign of readiness, because stopping it too early would leave its files half written.
         let must_listen =
             !ports.is_empty() || is_preparing && is_only_sign && container.health_check.is_empty();
         let listens = match container.listens.or(must_listen.then_some(true)) {
-            // It must listen, or has before. If it does not now, the run ends.
+            // The container must listen, or did on an earlier start. A timeout ends the run.
             Some(true) => {
                 self.await_ready(node, listening, explain).await;
                 true
             }
-            // It may be a worker without a port, so find out.
+            // Not known yet. The container may be a worker without a port, so a timeout is no
+            // error.
             None => {
                 let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
                 let listens = timeout(limit, listening).await.is_ok();

@@ -1,9 +1,12 @@
 //! Suggests `restart` for a service that exits while a machine that it needs is unavailable.
 //!
-//! Many services exit if their database is down, and rely on a supervisor. Every driver words that
-//! error differently, so the hint rests on who connects to whom, and on where the faults have hit.
-//! Any other exit in a system gets no hint, because a restart could hide its bug. A Rust test's
-//! body can cause outages that are no faults, as by starting its database last, so it always does.
+//! Many services exit if their database is down, and rely on a supervisor to restart them. Every
+//! database driver words that error differently, so the hint is based on which machines connect to
+//! which, and on where the faults have hit.
+//!
+//! A system (a `tribunal.toml`) gets no hint for any other exit, because a restart could hide a
+//! bug. A Rust test gets the hint without that evidence, because its body can cause an outage
+//! without a fault, for example by starting its database last.
 
 use crate::execution::state::State;
 use crate::execution::state::input::Input;
@@ -49,15 +52,15 @@ pub(super) fn restart_hint(state: &State, node: NodeId, status: Option<i32>) -> 
     )
 }
 
-/// Returns the machines to which a node has sent requests. If there are none, its first
-/// connection may have been refused, so this returns all other services but its clients.
+/// Returns the machines to which a node has sent requests. If there are none, its first connection
+/// may have been refused, so this returns every node of another group that is not its client.
 fn dependencies(topology: &Topology, trace: &Trace, node: NodeId) -> BTreeSet<NodeId> {
     let is_other_service =
         |other: &NodeId| topology.group_name(*other) != topology.group_name(node);
     let mut possible = BTreeSet::from_iter(topology.nodes().filter(is_other_service));
     let mut used = BTreeSet::new();
 
-    // The end that has connected sends on the odd stream.
+    // Requests travel on odd-numbered streams, from the end that opened the connection.
     let sends = trace.transfers.iter().filter(|transfer| transfer.is_send);
     for request in sends.filter(|send| send.message.stream % 2 == 1).map(|send| send.address) {
         if request.to == node {

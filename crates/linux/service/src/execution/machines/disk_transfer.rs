@@ -1,8 +1,8 @@
-//! Passes the images of the prepared disks to other processes.
+//! Passes the images of the prepared disks, which `setup` creates, to other processes.
 //!
 //! A helper process that has prepared the disks returns them as bytes, which may be cached. The
-//! fork servers, which run the cases, all map one file with the images instead. So their cases
-//! share each page until they change it.
+//! fork servers, which run the cases, instead all map one file with the images, so that cases share
+//! each page until they modify it.
 
 use super::setup::PREPARED;
 use kernel::Image;

@@ -27,7 +27,7 @@ impl SharedRun {
         self.boot(id);
     }
 
-    /// Like [`run`](Self::run), with a `new` version that an upgrade deploys.
+    /// Like [`run`](Self::run), but starts `old` and registers `new` for an upgrade to deploy.
     pub(crate) fn run_versions(&self, id: NodeId, old: &Command, new: &Command) {
         let new = Code::Program(self.state().topology[id].program(new));
         let is_pinned = true;
@@ -72,7 +72,7 @@ impl SharedRun {
         kernel::start(kernel::Id::TEST, move || {
             kernel::sleep_until(deadline);
 
-            // A later process is not the one that got the signal.
+            // Leave the machine alone if it has restarted since the signal.
             if shared.state().topology[id].incarnation == incarnation {
                 shared.stopped(id, "is killed at the end of its grace period");
             }
@@ -90,7 +90,8 @@ impl SharedRun {
             (machine.id, (machine.grace.is_some() || machine.stopping.is_some()) && !machine.up)
         };
 
-        // Any status but that of a crash is orderly. After a disk error, even a crash is.
+        // Any status outside `CRASHES` is an orderly stop. After an injected disk error, a crash is
+        // acceptable too.
         let status = status.unwrap_or_default();
         let is_orderly = was_asked && (!CRASHES.contains(&status) || control::was_refused(machine));
         if is_orderly {
@@ -99,7 +100,8 @@ impl SharedRun {
         is_orderly
     }
 
-    /// Ends a program's grace period, unless it is over already.
+    /// Ends a stopping program's process, and starts it again if a restart is pending. `how` is the
+    /// text for the trace. Does nothing if the grace period has already ended.
     fn stopped(&self, id: NodeId, how: &str) {
         let mut state = self.state();
         let machine = &mut state.topology[id];

@@ -1,4 +1,4 @@
-//! Handles the end of a node's process: a failure, or else a restart.
+//! Decides whether the exit of a node's process fails the test or leads to a restart.
 //!
 //! A server is meant to keep running, so its exit fails the test. These are the exceptions, in the
 //! order in which they apply:
@@ -9,8 +9,9 @@
 //!    returned an error. It fails the test only if it keeps exiting after the faults.
 //! 4. A Compose service that exits with status 0 may be a one-off task. `stops` records that.
 //!
-//! A machine's *supervisor* is its restart policy. The *heal* ends all faults. A system then has a
-//! *recovery phase*, whose *watch* lets the machines idle to see whether one keeps exiting.
+//! A machine's *supervisor* is its restart policy. The *heal* ends all faults. A *system* (a test
+//! from a `tribunal.toml`) then has a *recovery phase*. Part of that is the *watch*, in which the
+//! machines idle so that a crash loop can show.
 
 use super::dependencies::restart_hint;
 use super::readiness::ready_timeout;
@@ -34,18 +35,20 @@ use world::parts::nanos;
 const RESTART_DELAY: u64 = 100_000_000;
 /// How long before its exit a program may have printed the reason, in nanoseconds.
 const LAST_WORDS_TIME: u64 = 1_000_000_000;
-/// The number of failed exits after the heal that is worth a warning.
+/// The number of failed exits after the heal at which a node counts as exiting repeatedly.
 const MANY_FAILURES: u32 = 2;
 /// The statuses with which a shell says that it could not start a program.
 const CANNOT_START: [i32; 2] = [126, 127];
-/// How often the delay of a restart doubles at most: in general, after the faults of a case with a
-/// recovery phase, and during that phase's watch.
+/// The most times that the restart delay doubles for consecutive failures.
 const MAX_DOUBLINGS: u32 = 6;
+/// The limit in place of [`MAX_DOUBLINGS`] after the faults, in a case with a recovery phase.
 const MAX_LATE_DOUBLINGS: u32 = 8;
+/// The most times that the restart delay doubles for exits during the watch.
 const MAX_WATCHED_DOUBLINGS: u32 = 7;
 
 /// How a process has ended.
 pub(in crate::execution) struct Exit {
+    /// The exit status, or `None` if there is none, as when a closure returns or panics.
     status: Option<i32>,
     /// The description for the user.
     text: String,
@@ -64,25 +67,27 @@ impl Exit {
 struct LastWords {
     /// The quote for the user.
     text: String,
-    /// The first words of the error in it, or nothing if it has none.
+    /// The first words of the error in the output, or empty if none was recognized.
     kind: String,
 }
 
 /// What a machine's policy says about an exit.
 #[derive(Clone, Copy)]
 struct Ruling {
-    /// The next state of its life cycle, if it is a Compose service.
+    /// The next state of a Compose service's life cycle, or `None` for any other machine.
     next: Option<Status>,
+    /// Whether the supervisor or the Compose file restarts the process after this exit.
     may_exit: bool,
 }
 
-/// What remains to be done about an exit, without the state's lock.
+/// The action that an exit still needs once the state is unlocked.
 enum Aftermath {
-    /// The run or the machine has ended already.
+    /// No action, because the run is ending or the machine has already been stopped.
     Nothing,
-    /// The rest of the process must end.
+    /// Kill the process's remaining threads.
     Crash,
-    /// Likewise, and the node starts again after a delay, unless its host's token has changed.
+    /// Kill them, and start the node after `delay` nanoseconds. The start is skipped if the host's
+    /// token no longer equals `token`, because another start or stop has replaced it.
     Restart { delay: u64, token: u32 },
 }
 
@@ -157,7 +162,7 @@ impl State {
         };
         let ruling = Ruling { next, may_exit };
 
-        // No restart would help.
+        // The shell could not start the program, so restarting it would not help.
         if may_exit && exit.status.is_some_and(|status| CANNOT_START.contains(&status)) {
             self.found(Verdict::Unknown(format!(
                 "{} cannot start: it exits {}\n  hint     check its command, and that its program \
@@ -172,8 +177,8 @@ impl State {
         let was_refused = control::was_refused(machine.id);
         machine.damage.is_unclean |= was_refused;
 
-        // A machine has given up if its exit is final. A supervisor would restart it forever, so
-        // there a few failures after the heal count as giving up.
+        // A machine has given up if it will not be restarted. A supervisor never stops restarting,
+        // so a supervised machine gives up after `MANY_FAILURES` failures since the heal.
         let has_given_up =
             if may_exit { machine.late_failures >= MANY_FAILURES } else { !was_refused };
         // Status 0 is no sign of damage: a member that was removed from its cluster exits with it.
@@ -192,7 +197,8 @@ impl State {
         }
     }
 
-    /// Describes an exit that nothing allows, as the consequence of its panic if it has had one.
+    /// Builds the failure for an exit that no policy allows. If a panic preceded the exit, the
+    /// panic is the failure, and the exit is its consequence.
     fn unexpected_exit(
         &mut self,
         node: NodeId,
@@ -256,10 +262,11 @@ impl State {
     /// Handles an exit that is followed by a restart, unless the node keeps exiting.
     fn plan_restart(&mut self, node: NodeId, exit: Exit, ruling: Ruling) -> Aftermath {
         let supervisor = self.topology[node].supervisor.as_ref();
-        // A list names the statuses with which the program is meant to end.
+        // If the supervisor lists statuses, those are intended exits, and not failures.
         let is_listed =
             ruling.may_exit && supervisor.is_some_and(|policy| policy.statuses.is_some());
-        // A Rust test has no recovery phase that would notice a loop of exits with status 0.
+        // A Rust test has no recovery phase to notice a loop of exits with status 0, so every exit
+        // of a supervised node counts as a failure.
         let must_get_stable = supervisor.is_some() && !self.input.is_system();
         let is_failure = exit.status != Some(0) && !is_listed || must_get_stable;
 
@@ -304,8 +311,8 @@ impl State {
         Aftermath::Restart { delay, token: host.token }
     }
 
-    /// Updates a node's counts of exits. `is_failure` says that its policy allows the exit, but
-    /// that the exit was an error.
+    /// Updates a node's exit counters. `is_failure` is `true` for a failed exit that the node's
+    /// restart policy allows.
     fn count_exit(&mut self, node: NodeId, is_failure: bool) {
         let is_late = is_failure && !self.has_faults();
         let machine = &mut self.topology[node];
@@ -342,8 +349,9 @@ impl State {
         RESTART_DELAY << for_failures.max(for_watch.min(MAX_WATCHED_DOUBLINGS))
     }
 
-    /// Counts an exit. Returns a violation if the node has kept failing for as long as it may take
-    /// to get ready, although all faults have ended. A recovery phase decides that by itself.
+    /// Counts an exit, and returns a violation if the node is in a crash loop: without faults, it
+    /// has kept failing for the whole readiness timeout. A case with a recovery phase gets no
+    /// violation here, because that phase judges crash loops itself.
     fn crash_loop(&mut self, node: NodeId, is_failure: bool, why: &str) -> Option<Verdict> {
         let name = self.topology.name(node);
         let has_faults = self.has_faults();
@@ -414,8 +422,8 @@ impl State {
         lines
     }
 
-    /// Returns the panic that has preceded a node's exit. Of a program's, that is the first: its
-    /// `main` often panics too, when it learns that its task has.
+    /// Returns the panic that preceded a node's exit. For a program, this is the first panic that
+    /// it printed just before, because `main` often panics too when it sees that a task has.
     fn cause_of_exit(&mut self, node: NodeId) -> Option<Anomaly> {
         if self.topology[node].runs_program() {
             let panics = PrintedPanic::all_in(&self.last_lines(node));

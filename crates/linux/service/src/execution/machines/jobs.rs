@@ -19,7 +19,7 @@ use world::EventKind;
 /// The number of characters of a command that a message shows.
 const MAX_COMMAND: usize = 80;
 
-/// Whether a job's output goes into its machine's log. The caller gets it in either case.
+/// Whether a job's output goes into its machine's log. The caller gets the output either way.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::execution) enum JobOutput {
     Logged,
@@ -107,7 +107,7 @@ impl SharedRun {
         output
     }
 
-    /// Ends the run without a verdict.
+    /// Ends the run with an unknown verdict that blames a mistake in the test. Never returns.
     pub(in crate::execution) async fn refuse<T>(&self, why: String) -> T {
         {
             let mut state = self.state();
@@ -118,7 +118,7 @@ impl SharedRun {
     }
 }
 
-/// Formats a command for a message. A shell's script stands for the whole command.
+/// Formats a command for a message. For `sh -c SCRIPT`, shows only the script.
 pub(in crate::execution) fn show(command: &Command) -> String {
     let words: Vec<_> = std::iter::once(command.get_program()).chain(command.get_args()).collect();
     let words = match words[..] {

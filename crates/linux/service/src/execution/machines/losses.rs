@@ -1,8 +1,8 @@
 //! Lets some machines of a group stay down after damage to their disks, as `may_lose` says.
 //!
-//! Many servers refuse to start on a log that a power loss has torn, and count on their replicas.
-//! Such an exit would end the search before it has asked whether those replicas keep the data. So
-//! the machine is *lost* instead: it stays down, the report warns of it, and the run goes on.
+//! Many servers refuse to start on a log that a power loss has torn, and rely on their replicas.
+//! Failing the test there would stop the search before it checks that the replicas keep the data.
+//! So the machine is *lost* instead: it stays down, the report warns of it, and the run goes on.
 //!
 //! A machine uses up the group's *allowance* if it is lost, if a fault has destroyed its data, or
 //! if it has been replaced. Once the allowance is used up, the other machines are *protected*:
@@ -17,13 +17,13 @@ use world::EventKind;
 use world::parts::nanos;
 
 impl State {
-    /// Returns whether an exit of a node's process would count as a failure to start. A later one
-    /// is a bug of its own, whatever has once happened to the disk.
+    /// Returns whether a node's process is so young that its exit counts as a failure to start.
+    /// Earlier damage to the disk does not excuse a later exit.
     pub(super) fn is_just_started(&self, node: NodeId) -> bool {
         self.topology[node].uptime() < nanos(ready_timeout(&self.input.options))
     }
 
-    /// Keeps a node down for good. The caller must end its process, without the state's lock.
+    /// Keeps a node down permanently. The caller must unlock the state and then end the process.
     pub(super) fn lose(&mut self, node: NodeId, why: &str) {
         let name = self.topology.name(node);
         let text = format!("stays down, as `may_lose` allows: {why}");

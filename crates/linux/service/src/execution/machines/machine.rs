@@ -1,7 +1,7 @@
 //! Starts a node's process: a closure on a thread of this process, or a program.
 //!
-//! Each start is a new *incarnation*. It first applies what faults have ordered for it, such as a
-//! new address, another version or a damaged disk.
+//! Each start is a new *incarnation*. Before it, any changes that faults have requested are
+//! applied, such as a new address, another version or a damaged disk.
 
 use super::exits::Exit;
 use super::runtimes;
@@ -38,7 +38,8 @@ impl SharedRun {
     /// Starts or restarts a node's process.
     pub(in crate::execution) fn boot(&self, id: NodeId) {
         if self.state().input.settings().solo {
-            // A solo body can be preempted, but its servers are meant to start together.
+            // The body of a test without clients can be preempted, but its servers must still start
+            // together.
             kernel::uninterrupted(|| self.start_process(id));
         } else {
             self.start_process(id);
@@ -71,8 +72,9 @@ impl SharedRun {
             self.add_fact(Fact::Variation(Variation::MultiThread));
         }
 
-        // On one thread, a node runs up to its first await without a preemption. A test that calls
-        // it right after `serve` relies on that, and has not asked for more threads.
+        // On a single-threaded runtime, a node runs to its first await without a preemption. A test
+        // that calls the node right after `serve` relies on that. So if the case, and not the test,
+        // chose multiple threads, turn preemptions off for the first poll.
         let mut is_spared = is_varied && self.state().topology[id].stop_preemptions();
         let mut main = Box::pin(async { life(address).await });
         let main = poll_fn(move |cx| {
@@ -108,7 +110,7 @@ impl State {
         // A wait for a line of output must not match one of the previous process.
         machine.scripted.output_from.fill(self.trace.events.len());
 
-        // The previous process is still in its grace period. Its end starts this one.
+        // The previous process is still in its grace period. The node restarts when that ends.
         if let Some(stopping) = &mut machine.stopping {
             stopping.restart = true;
             return None;
@@ -175,8 +177,8 @@ impl State {
             text += &format!(", at {ip} instead of {}", std::mem::replace(&mut machine.ip, ip));
         }
 
-        // A rolling upgrade goes on once this machine is ready. A system reports that, but a Rust
-        // test only has its `startup_time`.
+        // A rolling upgrade continues once this machine is ready. A system reports readiness
+        // itself. For a Rust test, assume it after `startup_time`.
         if self.faults.rollout.replaces(node, machine.incarnation) && !self.input.is_system() {
             self.agenda.add(kernel::now() + machine.startup_time, Due::Deployed);
         }
@@ -194,7 +196,7 @@ impl State {
     }
 }
 
-/// Tells a program who is in its cluster now, if that can change.
+/// Sets a program's [`MEMBERS`] and [`JOINED`] variables, if its group's members can change.
 fn with_membership(topology: &Topology, node: NodeId, program: Program) -> Program {
     if !topology.group(node).is_some_and(|group| group.may_leave) {
         return program;

@@ -26,13 +26,15 @@ use tokio::time::{sleep, timeout};
 
 /// How long a machine may take to get ready, unless `startup_time` is longer.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time between two looks at a machine, and the fraction of a long wait to which it grows.
+/// The shortest interval between two polls of a condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// A long wait polls less often: the interval is the time waited so far, divided by this.
 const POLL_DIVISOR: u32 = 50;
-/// The first and the longest time between two runs of a command. Each run costs real time.
+/// The delay before the first run of a readiness command. It doubles, as each run costs real time.
 const FIRST_COMMAND_INTERVAL: Duration = Duration::from_millis(20);
+/// The longest delay between two runs of a readiness command.
 const MAX_COMMAND_INTERVAL: Duration = Duration::from_secs(5);
-/// How long one run of that command may take.
+/// How long one run of a readiness command may take, unless its health check has a timeout.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns how long a machine may take to get ready.
@@ -160,12 +162,13 @@ impl SharedRun {
             }
             let polled = ready.as_mut().poll(cx);
 
-            // Only a change of the run shows that the machine is lost, so wake up for those too.
+            // Also wake on changes to the run's state, to notice if the machine becomes lost.
             if polled.is_pending() && may_lose { self.wait(cx) } else { polled }
         });
 
         self.state().startup.begin_wait();
-        // After a disk error, a server may take as long to exit as its successor does to start.
+        // After a disk error, the old process may use up one timeout before it exits, so its
+        // successor gets a second one.
         let mut may_exit = control::was_refused(self.state().topology[node].id);
         loop {
             let is_calm = {
@@ -201,8 +204,8 @@ impl SharedRun {
         std::future::pending().await
     }
 
-    /// Handles a machine that has not got ready. Returns `true` if `may_lose` lets the run go on
-    /// without it. `lack` completes a sentence about the machine.
+    /// Handles a machine that never became ready. Returns `true` if `may_lose` lets the run go on
+    /// without it. `lack` follows the machine's name, as in "is not ready after 60s".
     fn give_up_on(&self, node: NodeId, lack: &str) -> bool {
         let mut state = self.state();
         let name = state.topology.name(node);
@@ -229,8 +232,9 @@ impl SharedRun {
             text += "\n  hint     check what it must do to be ready, or raise `startup_time`";
         }
 
-        // A machine that never gets ready is a mistake in the test. One that does not recover, or a
-        // system's that has got ready in the first run, is a finding.
+        // A machine that fails its initial start suggests a mistake in the test, so the verdict is
+        // unknown. Failing to recover later is a violation. For a system, so is failing to start in
+        // a case, since the first run has shown that it can start.
         let is_starting = state.startup.is_starting();
         let verdict = match state.input.is_system() {
             true if is_first_run && is_starting => Verdict::Unknown(

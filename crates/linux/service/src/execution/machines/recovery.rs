@@ -3,9 +3,9 @@
 //! The faults must have ended, each machine must have had its time to start, and no packet may be
 //! left in the network.
 //!
-//! A node with `Machine::restart_on_exit` must also be *stable*: its process has clearly outlived
-//! those that exited. A node that never gets there is in a crash loop, which `exits` reports. A
-//! system has a recovery phase for that instead.
+//! A node with `Machine::restart_on_exit` must also be *stable*: its current process has run well
+//! beyond the uptime at which earlier ones exited. A node that never becomes stable is in a crash
+//! loop, which `exits` reports. A system checks this in its recovery phase instead.
 
 use super::readiness::ready_timeout;
 use crate::execution::state::faults::Adversary;
@@ -19,7 +19,7 @@ use node::NodeId;
 use std::time::Duration;
 use world::parts::nanos;
 
-/// The time between two looks at a node that waits for its restart, in nanoseconds.
+/// The interval at which a node that awaits its restart is polled, in nanoseconds.
 const POLL_INTERVAL: u64 = 100_000_000;
 
 impl SharedRun {
@@ -62,7 +62,7 @@ impl SharedRun {
         self.await_stable().await;
     }
 
-    /// Sleeps until a time, which does not count against the body's time limit.
+    /// Sleeps until `at`. The wait does not count against the body's time limit.
     pub(in crate::execution) async fn recover_until(&self, at: u64) {
         let left = at.saturating_sub(kernel::now());
         if left > 0 {
@@ -107,7 +107,7 @@ pub(super) fn raise_stable_time(machine: &mut Machine, options: &Options) {
     machine.stable_time = machine.stable_time.max(Some(needed));
 }
 
-/// Returns the earliest time at which all nodes that have exited can be stable.
+/// Returns the earliest time at which all nodes that have exited can be stable, or 0 if none has.
 fn stable_at(topology: &Topology) -> u64 {
     let times = topology.nodes().filter_map(|node| {
         let machine = &topology[node];

@@ -59,7 +59,8 @@ impl SharedRun {
             return result;
         }
 
-        // The tasks go first, or a lock that `main` releases could let them move on.
+        // Drop the tasks before `main`. Otherwise a lock that `main` releases could let them
+        // advance past the awaits that the report should show.
         let handle = runtime.handle().clone();
         runtime.shutdown_timeout(SHUTDOWN_TIME);
         let _context = handle.enter();
@@ -68,8 +69,8 @@ impl SharedRun {
     }
 }
 
-/// Leaves the running task 0 to 2 units of its budget, as if it had already done much work. It then
-/// yields at one of its next awaits, even if that is ready.
+/// Leaves the running task `random % 3` units of its budget, as if it had already done much work.
+/// The task then yields at one of its next awaits, even if the awaited future is ready.
 pub(in crate::execution) fn spend_budget(random: u64) {
     let cx = &mut Context::from_waker(Waker::noop());
 

@@ -41,11 +41,11 @@ impl Drop for RunningStep<'_> {
     }
 }
 
-/// Returns the real time that the first run gets from now on, if a case gets `deadline`.
+/// Returns the first run's real-time limit: `deadline`, or a multiple of it while a step runs.
 pub(in crate::execution) fn time_limit(run: Option<&SharedRun>, deadline: Duration) -> Duration {
     let Some(state) = run.and_then(SharedRun::try_state) else { return deadline };
 
-    // A deadline that adapts already grows as much, while the step makes progress.
+    // An adaptive deadline already extends itself while the step makes progress.
     if state.startup.setups.running.is_empty() || state.input.options.adapts_deadline {
         return deadline;
     }
@@ -95,9 +95,9 @@ impl SharedRun {
 
     /// Sets the timing for a step that runs a program.
     ///
-    /// The step gets its [`time_limit`] in place of the deadline, until the result is dropped. The
-    /// kernel also changes to the sleeps and the asynchronous I/O of earlier releases, for the rest
-    /// of this run: saved cases start from this disk too, so its bytes must not change.
+    /// The step gets its [`time_limit`] in place of the deadline, until the guard is dropped. For
+    /// the rest of this run, the kernel also times sleeps and asynchronous I/O as earlier releases
+    /// did. Saved cases start from this disk too, so its bytes must not change.
     pub(super) fn time_step(&self, node: NodeId, description: &str) -> RunningStep<'_> {
         self.state().startup.setups.running.insert(node, description.to_owned());
         control::use_old_timing();
@@ -150,7 +150,8 @@ impl SharedRun {
 }
 
 impl State {
-    /// Restores the image of a machine's next step. If this run has to make it, returns its name.
+    /// Begins a machine's next step. Returns the step's name if this run must perform it. Otherwise
+    /// restores the step's image, or ends the run if that is missing, and returns `None`.
     pub(in crate::execution) fn begin_step(&mut self, node: NodeId) -> Option<String> {
         // A machine's display name depends on the size of its group, which differs between cases.
         let member = self.topology.members(node).partition_point(|other| *other <= node);
@@ -182,8 +183,8 @@ impl State {
     }
 }
 
-/// Returns the name of the variant of a disk that has this case's values. A setting that
-/// changes no disk has no variants.
+/// Returns the name of the disk image that was prepared with this case's values of the varied
+/// settings. A setting that does not affect the disk has no images of its own, and is skipped.
 fn variant_of(input: &Input, mut disk: String) -> String {
     let (Some(case), Some(images)) = (input.case(), PREPARED.get()) else { return disk };
     if !input.settings().varies_disks {

@@ -50,8 +50,9 @@ fn chooses_kill(input: &Input, cause: Origin) -> bool {
     let Some(case) = input.case() else { return false };
     let Origin::Fault(id) = cause else { return false };
 
-    // The sweep aims at one step of a request, and a grace period would let the request finish.
-    // Other cases choose by the fault's id, so that removing one fault changes no other.
+    // The sweep always kills: it aims at one step of a request, and a grace period would let the
+    // request finish. Other cases hash the fault's id, so that removing one fault does not change
+    // how the others stop.
     sweep::has(case) || !mix(case.seed.0, id.into()).is_multiple_of(PLANNED_ONE_IN)
 }
 

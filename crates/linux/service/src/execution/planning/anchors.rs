@@ -1,11 +1,12 @@
-//! Lets anchored faults, calls and preemptions happen once their events have.
+//! Triggers the faults, calls and preemptions that are anchored to other events of the run.
 //!
-//! An *anchor* places one of those relative to an earlier fault or call, and perhaps to an event
-//! after that. So it keeps its place when shrinking changes the times. The kernel looks for such an
-//! event with a *cue*.
+//! An *anchor* times a fault or a call relative to an earlier one, and optionally to a system call
+//! after that, as in "at the node's second sync after call 3 starts". Unlike an absolute time, this
+//! stays valid when shrinking shifts the run. A *cue* tells the kernel to watch for that system
+//! call, the anchor's *event*.
 //!
-//! An anchor that places nothing is a preemption: it delays the thread at its event. The kernel
-//! reports the other cues by a number, which `Due::of_stop` decodes.
+//! An anchor that places no fault or call is a preemption: it delays the thread at its event. The
+//! kernel reports the other cues by a number, which `Due::of_stop` decodes.
 
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
@@ -40,12 +41,13 @@ impl State {
 
         let (number, due) = match places {
             Some(Origin::Call(id)) => (FIRST_CALL_STOP + id as usize, Due::Release(id)),
-            // A call must still happen after the heal, but nothing else.
+            // Once the faults are over, only calls are still triggered.
             _ if self.faults.are_over() => return,
             Some(Origin::Fault(id)) if faults::find(case, id).is_some() => {
                 (FIRST_STOP + id as usize, Due::ServiceFault(id))
             }
-            // Any other fault has an index. A preemption has none, and uses neither value.
+            // Other faults are identified by their index. A preemption has no index, so it gets 0,
+            // but uses neither `number` nor `due`.
             _ => {
                 let is_placed = |fault: &world::Fault| Some(Origin::Fault(fault.id)) == places;
                 let index = case.faults.iter().position(is_placed).unwrap_or_default();
@@ -62,7 +64,7 @@ impl State {
 
         let is_fault = number < FIRST_CALL_STOP;
         let response = match places {
-            // A preemption during a send delays its message. Any other holds its thread up.
+            // A preemption during a send delays the message. Any other suspends the thread.
             None if event.edge == Edge::During => match event.awaits_close {
                 Some(limit) => Response::Stall(Stall { limit: nanos(limit), extra: delay }),
                 None => Response::Delay(delay),

@@ -52,7 +52,7 @@ impl SharedRun {
         assert!(!has_script, "a test with a script runs its clients with `script.clients(…)`");
     }
 
-    /// Makes a call from the body's machine, and returns what `read` makes of its result.
+    /// Makes a call from the body's machine, and returns `read` applied to its result.
     pub(crate) async fn call<T>(&self, to: NodeId, op: Data, read: impl Fn(&Answered) -> T) -> T {
         let (call, process, workload, give_up) = {
             let state = &mut *self.state();
@@ -90,7 +90,7 @@ impl SharedRun {
         control::set_latency(link, nanos(latency));
     }
 
-    /// Acts on the links between `node` and `peer`, or else all other nodes.
+    /// Acts on the links between `node` and `peer`, or all other nodes if `peer` is `None`.
     pub(crate) fn act_on_links(&self, node: NodeId, peer: Option<NodeId>, action: LinkAction) {
         let state = &mut *self.state();
         let others = peer.map_or("the other nodes".to_owned(), |peer| state.topology.name(peer));
@@ -114,8 +114,8 @@ impl SharedRun {
             state.note_injection(kind, &[], is_scripted);
         }
 
-        // An isolated node stays connected to a test that is its own client. If it has no peers,
-        // though, that link is the only one to cut.
+        // In a test without clients, isolating a node keeps its link to the test's own machine. The
+        // exception is a test with a single server, where that link is the only one to cut.
         let spares_tester = action == LinkAction::Cut && state.topology.has_peers();
         let spared = state.topology.tester().filter(|_| spares_tester);
         let is_meant = |other| peer.map_or(Some(other) != spared, |peer| peer == other);
@@ -192,7 +192,8 @@ impl State {
         machine.damage.needs_wipe |= action == MachineAction::Wipe;
         machine.damage.is_destroyed |= action == MachineAction::Wipe;
 
-        // `Resume` also ends stalled syncs. If it has only that to do, the trace shows no pause.
+        // `Resume` also ends stalled syncs. Unless the machine is paused too, stop there, so that
+        // the trace does not show the end of a pause that never began.
         let is_scripted = true;
         let is_paused = machine.scripted.is_paused;
         if action == MachineAction::Resume && !self.stalls(node, is_scripted).is_empty() {

@@ -1,8 +1,9 @@
-//! Serves further cases from a frozen run.
+//! Runs further cases from a snapshot, so that they skip the part that they have in common.
 //!
-//! A frozen process reads requests, and forks for each one that fits it. A fork may freeze in turn,
-//! so a fork server's snapshots form a stack. The top one ends at the first request that does not
-//! fit it, and the engine then asks again.
+//! A *snapshot* is a process that is frozen in the middle of a run. It reads jobs, and forks for
+//! each one that *fits*: whose run would have been identical so far. A fork may freeze in turn, so
+//! the snapshots form a stack. The top one exits at the first job that does not fit, and the engine
+//! then sends that job again.
 
 use crate::execution::state::order::{Order, SharedOrder};
 use crate::execution::state::{SharedRun, State};
@@ -13,10 +14,10 @@ use kernel::{Forked, Paused};
 /// A time that has passed, so that the simulation offers no further snapshot.
 const NO_MORE_OFFERS: u64 = 0;
 
-/// Handles an offer of a snapshot. If it takes one, this returns once in each fork.
+/// Handles the kernel's offer of a snapshot. If one is taken, this returns once in each fork.
 ///
 /// # Errors
-/// If the run can have no snapshot even of its start.
+/// If even the start of the run cannot be frozen.
 pub(in crate::execution) fn serve(
     paused: &mut Paused,
     order: &SharedOrder,
@@ -71,7 +72,8 @@ fn fork_for_each_job(paused: &mut Paused, state: &mut State, order: &SharedOrder
     }
 }
 
-/// Runs the current order in a fork. Returns `true` in the fork, and `false` once it has ended.
+/// Forks to run the current job. Returns `true` in the child, and `false` in the parent once the
+/// child has ended. The parent exits instead if the fork fails or no more jobs can come.
 fn fork(paused: &mut Paused, server: &Server) -> bool {
     let refuse = |why: String| server.send(&Reply::NoSnapshot(why)).is_ok();
     match paused.fork(|error| _ = refuse(error.to_string())) {

@@ -19,8 +19,9 @@ pub(super) fn configure(
     let start = starts::of(case);
     let settings = Settings::of(&case.nodes);
 
-    // The start of a system has no faults, and a shared start must not depend on its case. Both get
-    // the case's network and sync time when they end.
+    // A system must start without faults, and a start that several cases share must not depend on
+    // one of them. Both begin with the defaults, and get the case's network and sync time once the
+    // machines have started.
     let (network, sync) = match options.client_kind.is_system() || start.is_some() {
         true => Default::default(),
         false => (case.network.clone(), case.sync),
@@ -36,7 +37,8 @@ pub(super) fn configure(
         snapshots: snapshots.is_some(),
         // Only a run under a debugger has no deadline.
         real_threads: deadline.is_none(),
-        // A system's masks grow during its run, and its programs cost far more than the texts.
+        // A system formats message texts at once: the secrets to mask grow during its run, and the
+        // formatting is cheap compared with running its programs.
         defers_texts: !options.client_kind.is_system() && settings.follows(Rule::DeferredTexts),
         logs_effects: true,
         logs_locked_reads: options.requests.is_some() && settings.follows(Rule::LockedReads),

@@ -60,10 +60,10 @@ fn poll_scheduler(shared: &SharedRun, scheduling: &mut Option<Scheduling>) {
     }
 }
 
-/// Reacts to what has happened during the wait. This precedes the next action, because a branch
-/// or an inspection cancels faults.
+/// Handles what has happened during the wait. This must precede the next action, because a branch
+/// or an inspection cancels faults, and that action may be one of them.
 fn handle_wakeup(state: &mut State, now: u64) {
-    // From its branch on, a run continues without faults, and with another seed.
+    // At its branch point, a run continues without faults, and with another seed.
     if let Some(branch) = state.faults.branch.take_if(|branch| branch.at <= now) {
         state.cancel_faults();
         control::reseed(branch.seed);

@@ -21,7 +21,7 @@ use explorer::engine::Scheduled;
 use explorer::{Outcome, Record};
 use std::path::Path;
 
-/// Gives a run that is over its whole case. Returns what the scheduler has chosen, if it had one.
+/// Binds a finished run to its complete case. Returns the scheduler's choices, if it had one.
 fn finish_case(state: &mut State, order: &SharedOrder) -> Option<Scheduled> {
     state.bind_for_report();
     order.lock().draft.as_ref()?.scheduled_case(state)
@@ -44,8 +44,8 @@ pub(super) fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> R
     let scheduled = finish_case(state, order);
     let struck = struck(&state.trace, &state.input, &state.topology);
 
-    // The sweep, which tries a fault at each step of a request, names those steps after the decoded
-    // messages of a run without faults.
+    // The systematic search, which tries a fault at each step of a request, names those steps after
+    // the messages of a fault-free run. So such a run is decoded too.
     let is_plan =
         detail == Detail::Data && struck.is_empty() && state.input.case().is_some_and(sweep::has);
     let Decoded { exchanges, names } = match detail == Detail::Sources || is_plan {
@@ -124,7 +124,8 @@ fn find_drift(state: &State) -> Vec<String> {
     drift
 }
 
-/// Takes the events, with the machines' logs. With `package`, they get its source lines.
+/// Takes the events, merged with the machines' logs. If `package` is set, the events also get their
+/// source lines in that package.
 fn take_with_logs(state: &mut State, package: Option<&Path>) -> Vec<RunEvent> {
     let machines: Vec<_> = state.topology.kernel_ids().collect();
     let panics = std::mem::take(&mut state.trace.panics);

@@ -1,8 +1,11 @@
-//! Runs a test's `admin` commands in a tour, and aims faults at them.
+//! Runs a test's `admin` commands in a tour (see `tour`), and aims faults at them.
 //!
-//! Maintenance goes wrong in two ways. It may be interrupted while it has only half of the latest
-//! update, so one such command follows an update at once, and the round's fault hits it. Or it may
-//! leave a member behind, so another runs while the victim is out.
+//! A maintenance command can go wrong in two ways:
+//!
+//! - It is interrupted when it has seen only part of the latest update. So one command runs right
+//!   after an update, and the round's fault hits during it.
+//! - It leaves a member behind. So another command runs while the *victim*, the node that the
+//!   round's fault hits, is unavailable.
 
 use super::calls::AddedCall;
 use super::sample::Sample;
@@ -17,13 +20,14 @@ use world::Kind;
 use world::parts::nanos;
 
 impl Scheduler {
-    /// Picks one of the test's commands with these odds, if it has any.
+    /// Picks one of the test's `admin` commands with probability `odds`, if the test has any.
     pub(super) fn pick_admin(&mut self, odds: odds::Percent) -> Option<Role> {
         let name = self.pick(self.shared.options().admin)?;
         self.chance(odds).then_some(Role::Admin(name))
     }
 
-    /// Makes an update and then runs a command, during or after which the victim is taken out.
+    /// Makes an update and then runs a command, and injects `fault` during or after the command.
+    /// Returns the fault's index, if it was injected.
     pub(super) async fn strike_admin(
         &mut self,
         role: Role,
@@ -51,7 +55,7 @@ impl Scheduler {
         }
     }
 
-    /// Sometimes runs a command on the servers that are left.
+    /// Sometimes runs an `admin` command on a server that is still available.
     pub(super) async fn administer_rest(&mut self) {
         if let Some(role) = self.pick_admin(odds::ADMIN_WHILE_OUT) {
             let server = self.server();
@@ -65,13 +69,14 @@ impl Scheduler {
         }
     }
 
-    /// Adds a command's call, which does not use up one of the round's.
+    /// Adds a call of an `admin` command, without charging it to the round's budget of calls.
     async fn call_admin(&mut self, role: Role, server: NodeId) -> Option<AddedCall> {
         self.calls_left += 1;
         self.call(role, server).await
     }
 
-    /// Waits for a command. Unlike an operation's, its result says nothing about who leads.
+    /// Waits for a command, and records its timing if it succeeds. Unlike an ordinary call's
+    /// result, its result is not used to guess the leader.
     async fn await_admin(&mut self, role: Role, call: AddedCall) {
         let end = |state: &State| state.clients.queues.end_of(call.id);
         self.until(nanos(ADMIN_TIMEOUT), |state| end(state).is_some()).await;

@@ -18,9 +18,9 @@ use world::{Address, Call, FaultKind};
 
 /// The most calls that try to get one operation answered.
 const TRIES: u32 = 4;
-/// How often to look for a leader.
+/// The interval at which to poll for a leader.
 const STEP: u64 = 40 * MILLISECOND;
-/// How long ago a heartbeat may have been.
+/// How far back to look for heartbeats.
 const HEARTBEAT_WINDOW: u64 = 600 * MILLISECOND;
 
 /// A call that has been added to the case.
@@ -45,8 +45,9 @@ impl Scheduler {
         self.sample.map_or(8 * self.latency + 4 * self.sync, |sample| sample.took)
     }
 
-    /// Adds a call, once a client that reaches the node is free. If clients do not call that node
-    /// directly, the call goes to a server, through which the client may find it.
+    /// Waits for a free client, preferably one that reaches `to`, and adds a call for it. If `to`
+    /// is not a server that clients call directly, the call goes to another server. Returns `None`
+    /// if no call, operation or client is left.
     pub(super) async fn call(&mut self, role: Role, to: NodeId) -> Option<AddedCall> {
         if self.calls_left == 0 {
             return None;
@@ -63,8 +64,8 @@ impl Scheduler {
             clients.retain(|client| reaches(&self.shared.state(), *client));
         }
 
-        // A tour's visitor may reach both sides of a partition. Keep it for calls to the side that
-        // is cut off.
+        // A tour's `visitor` client may reach both sides of a partition. Save it for calls to the
+        // side that is cut off.
         let cuts = || self.outages.iter().filter(|outage| outage.is(FaultKind::Cut));
         let is_far = cuts().count() > 0 && cuts().all(|cut| !cut.nodes.contains(&to));
         if self.tour.is_some() && is_far && clients.len() > 1 {
@@ -74,7 +75,7 @@ impl Scheduler {
         let is_any_free = |state: &State| clients.iter().any(|client| self.is_free(state, *client));
         self.until(UNLIMITED, is_any_free).await;
         clients.retain(|client| self.is_free(&self.shared.state(), *client));
-        // Session guarantees show only in the calls of one client.
+        // Favor one client, because session guarantees apply only within a client's own calls.
         let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.client_kind.is_program();
         let client = if is_loyal { *clients.first()? } else { self.pick(&clients)? };
         let to = if self.servers.contains(&to) { to } else { self.server() };
@@ -85,14 +86,15 @@ impl Scheduler {
         NodeId((self.nodes.len() + client) as u16)
     }
 
-    /// Returns the client that a partition leaves with its victim. A node serves stale data only
-    /// to a client that reaches it.
+    /// Returns the *visitor*: the client that stays connected to a partitioned node. Without it, no
+    /// call could observe that node serving stale data.
     pub(super) fn visitor(&self) -> Option<NodeId> {
         let clients = self.latest.len();
         (clients > 1 && self.nodes.len() > 1).then(|| self.client(clients - 1))
     }
 
-    /// Returns the index of an operation with a role, or else of any that is left.
+    /// Returns the index of an unused operation with this role. A Rust test falls back to the other
+    /// role when none is left.
     fn take_operation(&mut self, role: Role) -> Option<usize> {
         // A program's operation is only its role, so it can be used any number of times.
         if self.draft.servers.is_some() {
@@ -111,7 +113,7 @@ impl Scheduler {
         self.draft.missing_calls(self.shared.state().input.case()?, client as u16)
     }
 
-    /// Gives client programs the rest of their calls.
+    /// Adds reads until each client program has the number of calls that it was told to expect.
     pub(super) async fn add_missing_calls(&mut self) {
         for client in 0..self.latest.len() {
             for _ in 0..self.missing_calls(client).unwrap_or(0) {
@@ -120,7 +122,7 @@ impl Scheduler {
         }
     }
 
-    /// Adds a call to the case, for a moment later. Returns `None` if no operation is left.
+    /// Adds a call to the case, to start almost at once. Returns `None` if no operation is left.
     async fn add_call(&mut self, role: Role, client: usize, to: NodeId) -> Option<AddedCall> {
         let index = self.take_operation(role)?;
         let op = self.draft.ops[index].clone();
@@ -140,8 +142,8 @@ impl Scheduler {
         Some(call)
     }
 
-    /// Waits for a call, and returns whether it was answered. One that takes much longer than usual
-    /// is left to its client.
+    /// Waits for a call, updates the guess of the leader, and returns whether the call was
+    /// answered. A call that takes much longer than usual counts as unanswered, but keeps running.
     pub(super) async fn await_answer(&mut self, call: AddedCall) -> bool {
         let patience = match self.sample {
             Some(sample) => 4 * sample.took + 8 * self.latency + 100 * MILLISECOND,
@@ -150,7 +152,7 @@ impl Scheduler {
         self.until(patience, |state| state.clients.queues.has_ended(call.id)).await;
         let end = self.shared.state().clients.queues.end_of(call.id);
         let Some(CallEnd { at: ended_at, is_answered: true }) = end else {
-            // A node that is up has failed the call, although another answers. So it seems to be a
+            // If an available node fails a call while another node answers, the first is probably a
             // follower.
             let is_refusal = end.is_some() && self.available().contains(&call.to);
             self.has_leader |= is_refusal && self.responder.is_some_and(|node| node != call.to);
@@ -206,7 +208,7 @@ impl Scheduler {
                 return true;
             }
 
-            // Go straight on if some server has not been tried.
+            // Skip the backoff while some server has not been tried.
             has_just_failed =
                 self.available_servers().iter().any(|node| !self.refusers.contains(node));
             if !has_just_failed {
@@ -253,7 +255,8 @@ impl Scheduler {
             }
             left = left.saturating_sub(STEP);
 
-            // A node that has refused may have been elected since, so forget that now and then.
+            // A node that refused earlier may have been elected since, so clear the refusers
+            // periodically.
             if left % HEARTBEAT_WINDOW < STEP {
                 self.refusers.clear();
             }
@@ -297,7 +300,8 @@ impl Scheduler {
 }
 
 /// Returns the senders of the recent heartbeats, oldest first. A heartbeat is a burst of sends to
-/// other nodes that follows no receive. A node may need two syncs to react to a receive.
+/// other nodes, by a node that had been idle. Idle means no transfer for 5 ms plus two syncs, since
+/// a reply to a message may have to wait for those syncs.
 pub(super) fn heartbeats(transfers: &[Transfer], nodes: usize, sync: u64, now: u64) -> Vec<NodeId> {
     let since = now.saturating_sub(HEARTBEAT_WINDOW);
     let mut active_at = vec![since; nodes];

@@ -1,16 +1,18 @@
-//! Rounds for a leader that does not know that it has been replaced.
+//! Rounds for a leader that does not know that it has been replaced. `tour` defines the terms.
 //!
 //! An ordinary round of a tour treats every victim alike, and so misses two kinds of bugs:
 //!
-//! - A leader that was paused answers a read from its old state. A client that tries the other
-//!   hosts queues its updates at the paused one, and those depose it before that read.
-//! - A leader that was cut off wins an election with a log that is longer, but older. Two requests
-//!   hardly ever make its log outgrow its successor's.
+//! - A leader that was paused answers a read from its old state. In an ordinary round, a client
+//!   that tries every host leaves updates queued at the paused leader. On resuming, the leader
+//!   handles those first, and so learns that it was replaced before it sees the read.
+//! - A leader that was cut off wins an election with a log that is longer, but older. The two
+//!   requests of an ordinary round rarely make its log longer than its successor's.
 //!
 //! Only tests with `servers` have these rounds, because a Rust test has too few calls for them.
 //!
-//! Clients that choose their own servers have no tour, because their failures show no outage. Some
-//! of their runs just cut the leader off for longer than a short election timeout.
+//! *Blind* clients are programs that choose their own servers. They get no tour, because their
+//! failures do not reveal an outage. Instead, some of their runs just partition the leader for
+//! longer than a short election timeout.
 
 use super::{MILLISECOND, Scheduler, odds};
 use crate::scenario::roles::CallRole as Role;
@@ -19,19 +21,21 @@ use std::time::Duration;
 use world::parts::Sides;
 use world::{Direction, FaultKind, Kind};
 
-/// The updates of a burst. A successor logs about five entries before it is hit.
+/// The number of updates sent to a partitioned leader. It exceeds the five or so entries that the
+/// successor logs before its own fault.
 const BURST_UPDATES: u16 = 8;
-/// The calls of clients that choose their own operations, of which one is probably an update.
+/// The number of calls that blind clients make during the partition. They choose their own
+/// operations, so several calls make an update likely.
 const BLIND_CALLS: u16 = 3;
-/// How long their leader then stays cut off. That is half of the usual period of faults.
+/// How long the leader stays partitioned after those calls: half of the default period of faults.
 const BLIND_WAIT: u64 = 10_000 * MILLISECOND;
 
 impl Scheduler {
-    /// Sometimes cuts the leader off from all but the clients, if those choose their own servers.
-    /// Returns `None` if it does not.
+    /// Sometimes partitions the leader from all machines but the clients, if the clients are blind.
+    /// Returns `None` if it injects no partition.
     pub(super) async fn depose_blindly(&mut self) -> Option<()> {
         let seed = self.shared.state().input.case()?.seed.0;
-        // A search has consecutive seeds, so even a short one has such a case.
+        // Seeds are consecutive, so choosing by seed gives even a short search such a case.
         let is_due = seed % odds::BLIND_PARTITION_ONE_IN == 1;
         let has_time = kernel::now() + BLIND_WAIT < self.limit;
         let victim = self.likely_leader()?;
@@ -57,7 +61,7 @@ impl Scheduler {
         (0..self.latest.len()).map(|client| self.client(client)).collect()
     }
 
-    /// Sometimes plays one of these rounds, and returns whether it has.
+    /// Sometimes plays a burst round or a hidden-pause round. Returns whether it played one.
     pub(super) async fn depose(&mut self, victim: NodeId) -> bool {
         let members = self.shared.state().topology.members(victim).len();
         let can_depose = self.draft.servers.is_some()
@@ -69,7 +73,7 @@ impl Scheduler {
             return false;
         }
 
-        // The old leader needs a third member's vote.
+        // A burst needs three members: to win again, the old leader needs the third one's vote.
         if members > 2 && self.chance(odds::BURST) {
             self.burst_round(victim).await;
         } else if self.can_hit(victim, FaultKind::Pause) && self.chance(odds::HIDDEN_PAUSE) {
@@ -80,14 +84,15 @@ impl Scheduler {
         true
     }
 
-    /// Cuts a node off from all but the `bridges`, until the round ends that.
+    /// Partitions a node from all machines but `bridges`, until the round ends the fault.
     async fn cut_off(&mut self, node: NodeId, bridges: Vec<NodeId>) -> Option<usize> {
         let nodes = Sides { cut_off: vec![node], bridges }.list();
         let lasts = Duration::from_nanos(self.limit);
         self.strike_now(node, Kind::Cut { nodes, direction: Direction::Both, lasts }).await
     }
 
-    /// Pauses the leader behind a partition, so that the visit's read is the first thing it sees.
+    /// Pauses and partitions the leader, so that no update queues up at it. After the failover, a
+    /// read is the first request that it sees.
     async fn hidden_pause_round(&mut self, victim: NodeId) {
         self.persist(Role::Update).await;
         let pause = self.outage(FaultKind::Pause, victim);
@@ -100,12 +105,14 @@ impl Scheduler {
         self.end_round(victim).await;
     }
 
-    /// Fills the log of a leader that is cut off. It returns when its successor is out.
+    /// Sends a partitioned leader updates that it cannot commit, takes out its successor, and then
+    /// ends the partition.
     async fn burst_round(&mut self, victim: NodeId) {
         let Some(partition) = self.cut_off(victim, self.clients()).await else { return };
 
-        // A call to another server fails until the election, and `ask_again` repeats it afterwards.
-        // That pair shows the failover, which may be over before the burst is.
+        // A call to another server fails before the election, and `ask_again` repeats it
+        // afterwards. That pair of calls is the evidence of a failover, which may be over before
+        // the burst is.
         let witness = self.server();
         self.calls_left += 1 + BURST_UPDATES;
         self.call(Role::Update, witness).await;
@@ -118,7 +125,7 @@ impl Scheduler {
         if let Some(successor) = successor {
             self.ask_again(Role::Update, witness).await;
 
-            // After a mere restart, the successor would win the next election too.
+            // Exclude restarts: the successor would be back in time to win the next election too.
             let mut kinds = self.kinds_for(successor);
             kinds.retain(|kind| *kind != FaultKind::Restart);
             if let Some(kind) = self.pick(&kinds) {

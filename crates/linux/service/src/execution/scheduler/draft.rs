@@ -37,8 +37,8 @@ impl Draft {
         let ops = case.calls.drain(..).map(|call| call.op).collect();
         case.faults.retain(is_wrong_clock);
 
-        // Random delays would mostly make calls time out. The inverted key keeps this draw apart
-        // from the scheduler's own.
+        // Usually remove the random delays, which would mostly make calls time out. The inverted
+        // key makes this draw independent of the scheduler's RNG.
         if Rng::new(mix(case.seed.0, !KEY)).below(odds::NOISY_NETWORK_ONE_IN) > 0 {
             case.network = case.network.calm();
         }
@@ -70,7 +70,8 @@ impl Draft {
         self.client_kind.is_program() && self.servers.is_none()
     }
 
-    /// Returns how many more calls a client must get, if it is a program that counts them.
+    /// Returns how many more calls a client program must get to reach its fixed number of
+    /// operations, or `None` if it has no such number.
     pub(super) fn missing_calls(&self, case: &ServiceCase, client: u16) -> Option<u16> {
         let quota = self.client_kind.quota().filter(|_| self.is_blind())?;
         let calls = case.calls.iter().filter(|call| call.client == client);
@@ -109,8 +110,9 @@ impl Draft {
         };
         let mut calls: Vec<_> = case.calls.iter().zip(&decisions.chosen_ops).map(call).collect();
 
-        // A client program is told its number of calls, so the case needs all of them. Other
-        // clients need one more if a failure has ended the run, or their body would end first.
+        // A client program is told its number of calls, so the case needs all of them. For other
+        // clients, add one late call if the run was cut off. Without it, the replay's body would
+        // end before the failure.
         let at = case.heal_at.max(Duration::from_nanos(ended_at + MILLISECOND));
         for client in 0..case.clients.count {
             let needs_one = client == 0 && is_cut_off && !self.ops.is_empty();
@@ -127,7 +129,7 @@ impl Draft {
     }
 }
 
-/// Removes the faults that a tour aims by itself from a case, and returns their kinds.
+/// Removes from a case the service faults that a tour times by itself, and returns their kinds.
 fn take_aimed_kinds(case: &mut ServiceCase) -> Faults {
     let mut kinds = Faults::NONE;
     for node in &mut case.nodes {

@@ -1,8 +1,9 @@
 //! Injects faults, and ends them when the round is ready for that.
 //!
-//! The scheduler does not know in advance how long a fault should last. So it adds an *outage* that
-//! lasts until the heal, and later shortens that, in the run and in the case. A *trap* is a restart
-//! that is placed at one of a node's next system calls.
+//! The scheduler does not know in advance how long a fault should last. So it adds an *outage*, a
+//! fault that lasts until the heal, and later shortens it, both in the run and in the case. A
+//! *trap* is a restart that is placed at one of a node's next system calls. The run's *style* holds
+//! its probabilities, and a *sample* is an earlier update that predicts the next.
 
 use super::calls::AddedCall;
 use super::sample::Sample;
@@ -18,12 +19,13 @@ use std::time::Duration;
 use world::parts::{Act, AnyKind, Cluster as _, ServiceKind, Sides, Syscall, boot_later, nanos};
 use world::{Direction, Edge, EffectPattern, Fault, FaultKind, Kind, Origin, Place};
 
-/// A trap hits one of this many next system calls: of any kind, or of the kind that it waits for.
+/// A trap on any kind of system call is placed at most this many calls ahead.
 const ANY_SYSCALL_REACH: u64 = 8;
+/// A trap on one kind of system call is placed at most this many such calls ahead.
 const ONE_SYSCALL_REACH: u64 = 2;
 /// The times for which a message may be held, in milliseconds.
 const HOLDS_MS: [u64; 4] = [200, 600, 1500, 3000];
-/// The pauses that may follow the end of an outage, in milliseconds.
+/// The delays that may follow the end of an outage, in milliseconds. 3 is listed twice for weight.
 const PAUSES_MS: [u64; 4] = [3, 3, 30, 300];
 
 /// A fault that makes nodes unavailable until the scheduler ends it.
@@ -45,7 +47,7 @@ impl Outage {
         self.is(FaultKind::Cut) || self.is(FaultKind::Pause) || self.is(ServiceKind::StalledSync)
     }
 
-    /// Shortens the fault, in the run and in its case, so that it ends in a moment.
+    /// Shortens the fault, both in the run and in the case, so that it ends almost at once.
     fn end(&self, state: &mut State) {
         if self.is(ServiceKind::StalledSync) {
             return self.end_stall(state);
@@ -217,7 +219,8 @@ impl Scheduler {
             if self.decide(withdraw).await {
                 return false;
             }
-            // A thread is on its way to the fault's edge, such as the end of a sync.
+            // The trigger has already fired, and the fault is waiting for its side of the system
+            // call, such as the end of a sync.
             self.until(2 * self.sync + MILLISECOND, was_injected).await;
         }
 
@@ -229,8 +232,8 @@ impl Scheduler {
         true
     }
 
-    /// Sets a trap: the node restarts at one of its next system calls after `origin`. That call's
-    /// kind is one of `calls`, or any if there are none.
+    /// Sets a trap: the node restarts at one of its next system calls after `origin`. The kind of
+    /// system call is drawn from `calls`. If `calls` is empty, any kind counts.
     pub(super) async fn add_trap(&mut self, node: NodeId, origin: Origin, calls: &[Syscall]) {
         let kind = self.restart(node);
         let syscall = self.pick(calls);
@@ -248,8 +251,8 @@ impl Scheduler {
         Origin::Fault(self.shared.state().faults.plan.fault(index).id)
     }
 
-    /// Sometimes delays one of a call's messages past the next failover, and makes its client send
-    /// it again or crash.
+    /// Sometimes delays one of a call's messages past the next failover. Independently, sometimes
+    /// makes the call's client send its request again, or crash.
     pub(super) async fn disturb(&mut self, call: AddedCall) {
         if let Some(sample) = self.sample
             && self.allows(FaultKind::Delay)
@@ -275,7 +278,7 @@ impl Scheduler {
         }
     }
 
-    /// Delays the message of a call that corresponds to a random one of the sample.
+    /// Picks a random message of the sample update, and delays its counterpart in `call`.
     async fn hold_message(&mut self, call: AddedCall, sample: Sample) {
         let address = sample.message(&self.shared.state().trace, call.id, &mut self.rng);
         let by = self.pick(&HOLDS_MS).unwrap_or_default() * MILLISECOND;
@@ -290,7 +293,7 @@ impl Scheduler {
         self.add(Place::Message(address), Kind::Delay { by: Duration::from_nanos(by) }).await;
     }
 
-    /// Ends some outages, and waits until their nodes are probably ready.
+    /// Ends the outages that `is_due` selects, and waits until their nodes are probably ready.
     pub(super) async fn recover(&mut self, is_due: impl Fn(&Outage) -> bool) {
         let outages: Vec<_> = self.outages.extract_if(.., |outage| is_due(outage)).collect();
         for outage in &outages {
@@ -309,7 +312,8 @@ impl Scheduler {
     }
 }
 
-/// Maps a node in one update to the node with the same role in an update that goes to `new`.
+/// Swaps `old` and `new`, and returns any other node unchanged. This maps a node's role in an
+/// update that was sent to `old` onto an update that is sent to `new`.
 pub(super) fn swap(node: NodeId, old: NodeId, new: NodeId) -> NodeId {
     match node {
         _ if node == old => new,
@@ -318,7 +322,8 @@ pub(super) fn swap(node: NodeId, old: NodeId, new: NodeId) -> NodeId {
     }
 }
 
-/// Returns the length, in whole milliseconds, with which a fault from this time ends in a moment.
+/// Returns the duration, in whole milliseconds, that makes a fault which began at `since` end
+/// within the next two milliseconds.
 pub(super) fn length_until_soon(since: u64) -> Duration {
     Duration::from_millis((kernel::now() - since) / MILLISECOND + 2)
 }

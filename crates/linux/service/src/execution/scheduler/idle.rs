@@ -9,7 +9,7 @@ use crate::scenario::roles::CallRole as Role;
 use kernel::{Closing, control};
 use world::parts::nanos;
 
-/// The number of calls for this: one that opens a connection, and those that race with its end.
+/// The calls that the race needs: one that opens a connection, and two that race with a close.
 pub(super) const CALLS: u16 = 3;
 
 /// How long to wait for a timer. Servers commonly close a connection after 2, 5, 30, 60 or 75 s.
@@ -19,12 +19,12 @@ const SHORT_WAIT_S: u64 = 7;
 const SECOND: u64 = 1000 * MILLISECOND;
 
 impl Scheduler {
-    /// Waits for a server to close a connection, and calls at once. A later call comes a moment
-    /// before the same timer expires again, to reach the connections behind a proxy.
+    /// Waits for a server to close an idle connection, and calls at once. Then calls again just
+    /// before the same timeout next expires, to race with the connections behind a proxy too.
     pub(super) async fn race_idle_timers(&mut self) {
         let Some(wait_s) = self.pick(&WAITS_S) else { return };
         let is_program = self.draft.client_kind.is_program();
-        // Idle servers cost real time, so the wait gets only a share of what a case can afford.
+        // Simulating idle servers costs real time, so limit the wait.
         let longest =
             if is_program { nanos(self.draft.idle_limit) / 4 } else { SHORT_WAIT_S * SECOND };
         let wait = longest.min(wait_s * SECOND);
@@ -55,7 +55,8 @@ impl Scheduler {
     /// Waits for at most `time` until a server closes a connection. Returns whether one has.
     async fn await_close(&self, time: u64) -> bool {
         let known = control::closings(0).len();
-        // A closing has the stream that its end reads, and a server reads the odd one.
+        // A closing names the stream that the closing end reads, and servers read odd-numbered
+        // ones.
         let is_servers = |closing: &Closing| closing.stream % 2 == 1;
         let has_closed = |_: &State| control::closings(known).iter().any(is_servers);
 

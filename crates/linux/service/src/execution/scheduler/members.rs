@@ -1,9 +1,10 @@
 //! The round of a tour that replaces a member.
 //!
-//! The member leaves amid an update, and the rest have an ordinary round without it. That restarts
-//! a server whose log has the change. Then the member joins, and still gets its own turn.
+//! The member leaves during an update, and the others play an ordinary round (see `tour`) without
+//! it. That round can restart a server whose log contains the removal. Then the member joins again,
+//! and later is the victim of a round of its own.
 //!
-//! The round only chooses the fault's times. `faults::operator` does the rest, also in a replay.
+//! This file only times the fault. `faults::operator` carries it out, in a replay too.
 
 use super::faults::length_until_soon;
 use super::{MILLISECOND, Scheduler, odds};
@@ -16,9 +17,10 @@ use node::NodeId;
 use std::time::Duration;
 use world::parts::{ServiceKind, nanos};
 
-/// How long a member that is hit during a change stays out, at most.
+/// The longest outage of another member that is hit during a membership change.
 const BRIEF_OUTAGE: u64 = 1500 * MILLISECOND;
-/// How soon after a removal another member is hit, at most. Its flushes must have a chance to run.
+/// The longest delay between a removal and the fault on another member. The delay gives that
+/// member's flushes a chance to run.
 const AFTER_REMOVAL: u64 = 1000 * MILLISECOND;
 
 impl Scheduler {
@@ -51,8 +53,8 @@ impl Scheduler {
             .await;
 
         if has_left(&self.shared.state()) {
-            // Restart another member at once. After a few more updates, a snapshot might spare it
-            // from replaying the removal.
+            // Hit another member at once. After a few more updates it might have a snapshot, and a
+            // restart would no longer replay the removal from its log.
             if self.chance(odds::HIT_AFTER_REMOVAL) {
                 let follows_operator = true;
                 self.hit_other(member, AFTER_REMOVAL, follows_operator).await;
@@ -92,7 +94,8 @@ impl Scheduler {
         self.refill_calls();
     }
 
-    /// Briefly takes out some other member, at a moment within `window`.
+    /// Briefly takes out a member other than `member`, after a random delay below `window`. See
+    /// `pick_kind` for `follows_operator`.
     async fn hit_other(&mut self, member: NodeId, window: u64, follows_operator: bool) {
         let mut others = self.available();
         others.retain(|node| *node != member);
@@ -109,7 +112,8 @@ impl Scheduler {
         self.recover(|_| true).await;
     }
 
-    /// Makes an update beside a change, sometimes hits another member, and waits for the change.
+    /// Makes an update during a membership change, sometimes hits another member, and waits until
+    /// `is_done`.
     async fn accompany(&mut self, member: NodeId, is_done: impl Fn(&State) -> bool) {
         let server = self.server();
         self.call(Role::Update, server).await;
@@ -124,7 +128,8 @@ impl Scheduler {
     }
 }
 
-/// Shortens a member's time away, so that it ends in a moment, or as soon as it has left.
+/// Shortens the member's absence, so that it rejoins almost at once. If it has not left yet, it
+/// rejoins as soon as it has.
 fn recall_member(state: &mut State) {
     let Some(replacement) = state.topology.membership.replacement() else { return };
     let away = replacement.left_at.map_or(Duration::ZERO, length_until_soon);

@@ -2,11 +2,12 @@
 //!
 //! A bug that needs several faults in order rarely shows in a random case: the faults hit the wrong
 //! node, the next one comes before the cluster has recovered, or a later write hides the damage. So
-//! the scheduler works in rounds. Each aims one fault at an update, lets the other nodes go on
-//! without its victim, brings the victim back, and reads.
+//! the scheduler works in *rounds*. Each aims a fault at one node, the *victim*, during an update.
+//! It then lets the other nodes go on without the victim, brings the victim back, and reads.
 //!
-//! It sees only system calls and whether each call was answered. It acts only by adding calls and
-//! faults to the case, for a moment later. So the finished case runs the same way without it.
+//! The scheduler sees only system calls and whether each call was answered. It acts only by adding
+//! calls and faults to the case, timed just after the present. So the finished case replays
+//! identically without the scheduler.
 //!
 //! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
@@ -67,7 +68,7 @@ const MILLISECOND: u64 = 1000 * MICROSECOND;
 /// The length of a wait that has no limit of its own.
 const UNLIMITED: u64 = u64::MAX / 2;
 
-/// A running scheduler. The adversary polls it, so it needs no waker.
+/// A running scheduler. The run's main loop polls it on every iteration, so it needs no waker.
 pub(super) type Scheduling = Pin<Box<dyn Future<Output = ()>>>;
 
 /// Starts the scheduler.
@@ -85,30 +86,32 @@ struct Scheduler {
     tour: Option<Tour>,
     /// Whether each round is a crash and then a power loss.
     relapses: bool,
-    /// Whether the last calls race with the end of an idle connection.
+    /// Whether some of the last calls race with the close of an idle connection.
     races_idle_timers: bool,
     nodes: Vec<NodeId>,
     /// The nodes that clients call.
     servers: Vec<NodeId>,
-    /// The longest network delay without a fault, and the time of a sync.
+    /// The longest network delay without a fault.
     latency: u64,
+    /// The duration of a sync.
     sync: u64,
     /// The time of the latest decision.
     clock: u64,
     /// The time by which the faults must end.
     limit: u64,
 
-    /// The indices of the unused updates and reads.
+    /// The indices in `draft.ops` of the unused updates.
     updates: Range<usize>,
+    /// The indices in `draft.ops` of the unused reads.
     reads: Range<usize>,
     calls_left: u16,
     /// The number of further calls that are kept for the final reads.
     reserved: u16,
-    /// The latest call of each client.
+    /// The id of each client's latest call, or `None` before its first.
     latest: Vec<Option<u32>>,
     /// The node that has answered last.
     responder: Option<NodeId>,
-    /// The nodes that have failed a call since then.
+    /// The nodes that have failed a call since the last answer.
     refusers: BTreeSet<NodeId>,
     /// Whether some nodes seem to refuse what another accepts, as followers do.
     has_leader: bool,
@@ -132,8 +135,8 @@ impl Scheduler {
         let mut rng = Rng::new(mix(case.seed.0, KEY));
         let first_read = draft.bounds.first_read.min(draft.ops.len());
 
-        // Closures are fast, so their campaigns have more cases, and can give each idea a smaller
-        // share.
+        // Tests with closures are fast and run more cases, so they need this kind of round in only
+        // half as many of them.
         let relapse_one_in =
             odds::RELAPSE_ONE_IN * if draft.client_kind.is_program() { 1 } else { 2 };
         let nodes = Vec::from_iter((0..case.nodes.len() as u16).map(NodeId));
@@ -184,13 +187,14 @@ impl Scheduler {
         (!all.is_empty()).then(|| crate::kinds::pick(&mut self.rng, all))
     }
 
-    /// Returns the time for the next decision. No two have the same, so their order is fixed.
+    /// Returns a time just after now for the next decision. Each is distinct, to fix their order.
     fn soon(&mut self) -> Duration {
         self.clock = (self.clock.max(kernel::now()) / MICROSECOND + 2) * MICROSECOND;
         Duration::from_nanos(self.clock)
     }
 
-    /// Changes the run's case, unless the run is to end before that decision.
+    /// Applies one decision to the run's case. If the limit on decisions is reached, ends the run
+    /// instead, and never returns.
     async fn decide<T>(&mut self, change: impl FnOnce(&mut State) -> T) -> T {
         if self.draft.decisions_left == 0 {
             self.shared.state().found(Verdict::Unknown(CUT_SHORT.into()));

@@ -1,4 +1,8 @@
 //! The probabilities that are the same in every scheduled run. `style` has those that vary.
+//!
+//! The doc of each `Percent` constant states the event that has this probability. A *victim* is the
+//! node that a round's fault hits, and a *trap* is a restart at a system call. `rounds` and `tour`
+//! describe the rounds.
 
 use node::Rng;
 
@@ -7,7 +11,7 @@ use node::Rng;
 pub(super) struct Percent(pub(super) u64);
 
 impl Percent {
-    /// Returns `true` with this probability. Even 0 and 100 % take a random number.
+    /// Returns `true` with this probability. Always advances `rng`, even at 0 and 100 %.
     pub(super) fn draw(self, rng: &mut Rng) -> bool {
         rng.below(100) < self.0
     }
@@ -38,7 +42,7 @@ pub(super) const TOTAL_POWER_LOSS: Percent = Percent(20);
 pub(super) const TRAP_AFTER_SYSCALL: Percent = Percent(75);
 /// The nodes that miss an update are a minority, and not all but two.
 pub(super) const LAGGING_MINORITY: Percent = Percent(75);
-/// Those nodes return as soon as the victim is out.
+/// The nodes that have missed an update return as soon as the victim is out.
 pub(super) const LAGGARDS_RETURN: Percent = Percent(90);
 /// The other nodes get time to elect a leader, although no update follows.
 pub(super) const IDLE_ELECTION: Percent = Percent(50);
@@ -51,7 +55,7 @@ pub(super) const SKIP_FOLLOWER: Percent = Percent(85);
 
 /// A tour's victim gets stalled syncs or loses data, if the case has that kind of fault.
 pub(super) const DRIVE_FAULT: Percent = Percent(65);
-/// It restarts with that damage at once, before the others have noticed anything.
+/// A victim that loses data restarts with the damage at once, without an outage before.
 pub(super) const DAMAGE_AT_ONCE: Percent = Percent(40);
 /// The client that visits a partitioned server can also reach the other side.
 pub(super) const VISITOR_BRIDGES: Percent = Percent(50);
@@ -63,7 +67,7 @@ pub(super) const UPDATE_WHILE_CUT_OFF: Percent = Percent(70);
 pub(super) const CROWD: Percent = Percent(25);
 /// A leader's round sends it a burst of updates that it cannot commit, and hits its successor.
 pub(super) const BURST: Percent = Percent(25);
-/// Otherwise, it is paused where no client reaches it.
+/// A leader's round that has no burst pauses the leader where no client reaches it.
 pub(super) const HIDDEN_PAUSE: Percent = Percent(30);
 
 /// A tour's fault is aimed at an `admin` command, and not at an update.
@@ -78,7 +82,7 @@ pub(super) const ROUND_BEFORE_REPLACEMENT: Percent = Percent(30);
 pub(super) const REPLACE_LEADER: Percent = Percent(50);
 /// Another member is briefly taken out while one leaves or joins.
 pub(super) const HIT_CHANGE: Percent = Percent(20);
-/// Another is taken out while the removal is still the latest change.
+/// Another member is taken out right after a removal, before the next update.
 pub(super) const HIT_AFTER_REMOVAL: Percent = Percent(80);
 /// The likely leader is taken out as soon as the new member is ready.
 pub(super) const LEAN_ON_JOINER: Percent = Percent(35);

@@ -28,7 +28,7 @@ impl Scheduler {
 
         // Keep some calls back for the final reads.
         let reserve = (READS.min(self.nodes.len() + 1) as u16).min(self.calls_left / 3);
-        // Only a client that keeps its connection can meet a timer.
+        // Only a client that keeps its connection open can race with an idle timeout.
         let clients = self.shared.state().topology.clients().to_vec();
         let has_pool =
             self.draft.client_kind.is_program() || clients.into_iter().any(control::has_connection);
@@ -166,8 +166,9 @@ impl Scheduler {
         }
     }
 
-    /// Crashes the victim just before a sync, reads, cuts its power, and reads again. That finds a
-    /// program that trusts unsynced data after a restart. Returns `None` if it cannot be done.
+    /// Crashes the victim just before a sync, reads, cuts its power, and reads again. This finds a
+    /// program that trusts unsynced data after a restart. Returns `None` if the test forbids either
+    /// fault, or no call is left.
     async fn relapse(&mut self, node: NodeId) -> Option<()> {
         let down = Duration::ZERO;
         let crashes = [Kind::Restart { node }, Kind::Crash { node, down }];
@@ -205,7 +206,8 @@ impl Scheduler {
         wanted.or_else(|| self.pick(&nodes)).unwrap_or(NodeId(0))
     }
 
-    /// Returns the node that alone answers, or else the one that did the most for an update.
+    /// Guesses the leader: the last node to answer if the others refuse calls, and otherwise the
+    /// node that was busiest during the sample.
     pub(super) fn likely_leader(&self) -> Option<NodeId> {
         let busiest = |sample: Sample| sample.leader(&self.shared.state().trace, self.nodes.len());
         self.responder.filter(|_| self.has_leader).or_else(|| self.sample.map(busiest))
@@ -276,7 +278,8 @@ impl Scheduler {
         let origin = Origin::Call(call.id);
         self.disturb(call).await;
         if self.chance(self.style.second_crash.half()) {
-            // Few updates rotate or compact a file, so wait for one that does.
+            // Trap on a file rotation or compaction. Those are rare, so the trap stays armed until
+            // one happens.
             self.add_trap(victim, origin, &[Syscall::Create, Syscall::Rename, Syscall::Unlink])
                 .await;
         }
@@ -318,7 +321,7 @@ impl Scheduler {
             self.sleep(time).await;
         }
 
-        // This also covers a fault whose system call has not come.
+        // Inject the fault now. This is also the fallback if the targeted system call never came.
         self.strike_now(victim, fault).await
     }
 
@@ -333,8 +336,9 @@ impl Scheduler {
     ) -> Option<Place> {
         let state = self.shared.state();
 
-        // The model is the node that had the victim's role in the sample. A leader behind another
-        // server, and a node that clients do not address, keep their roles from call to call.
+        // Predict the victim's system calls from `model`, the node that had the victim's role in
+        // the sample. Usually the role depends on which server was called. A leader that gets
+        // forwarded calls, and a node that clients do not address, keep their roles instead.
         let is_leader =
             sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
         let is_unaddressed = self.draft.is_blind() || !self.servers.contains(&victim);
@@ -363,10 +367,11 @@ impl Scheduler {
         }
     }
 
-    /// Asks a node, and others if it fails and clients have to find a leader.
+    /// Calls `node`. If that fails and the cluster has a leader, or only one node, retries until a
+    /// server answers.
     async fn serve(&mut self, role: Role, node: NodeId) {
         self.await_leader().await;
-        // A follower would only refuse, unless that is its bug.
+        // Usually skip a follower, since a correct one would only refuse the call.
         let is_follower = self.has_leader && self.responder != Some(node);
         let is_skipped = is_follower && self.chance(odds::SKIP_FOLLOWER);
         let is_answered = !is_skipped && self.ask(role, node).await;

@@ -28,19 +28,21 @@ const SECOND: u64 = 1000 * MILLISECOND;
 
 /// The first pause between two attempts at an operation. Each later one is twice as long.
 const FIRST_PAUSE: u64 = 200 * MILLISECOND;
-/// The longest such pause, for programs. Each attempt of a Rust test uses up one of its calls, so
-/// its pauses keep growing.
+/// The longest pause between two attempts of a client program. A Rust test has no such limit,
+/// because each attempt uses up one of its few calls.
 const MAX_PAUSE: u64 = 2 * SECOND;
 /// How long an attempt may hang before the next one starts beside it.
 const MAX_ATTEMPT: u64 = 3 * SECOND;
-/// The wait for further failovers, once [`MAX_MISSES`] have not happened in time. Idle servers cost
-/// real time.
+/// The shorter wait for a failover, used after [`MAX_MISSES`] waits have timed out. Simulating idle
+/// servers costs real time.
 const SHORT_WAIT: u64 = 5 * SECOND;
-/// One miss is not enough, because a primary may need its backup, but not the reverse.
+/// The number of timed-out waits after which the tour stops expecting failovers. One is not enough:
+/// a primary may be unable to work without its backup, while the backup can replace the primary.
 const MAX_MISSES: u32 = 2;
-/// The longest wait for the update that has met a stall. The server's own timeouts are the point.
+/// The longest wait for an update during stalled syncs. It is long so that the server's own
+/// timeouts can fire.
 const STALL_WAIT: u64 = 10 * SECOND;
-/// More calls than a round needs, besides its failed attempts.
+/// A round's budget of calls. It is more than a round needs, and failed attempts are not counted.
 const CALLS_PER_ROUND: u16 = 10;
 /// The most calls of a tour. The ids of scripted calls start at 1,000.
 const MAX_CALLS: usize = 600;
@@ -95,8 +97,8 @@ impl Extent {
         }
     }
 
-    /// Returns whether a kind of fault can do this. Partitioning a majority equals partitioning the
-    /// rest, and pausing everybody changes nothing.
+    /// Returns whether this extent makes sense for a kind of fault. Partitioning a majority equals
+    /// partitioning the rest, and pausing all machines changes nothing.
     fn suits(self, kind: FaultKind) -> bool {
         match self {
             Self::Victim | Self::Minority => true,
@@ -132,11 +134,12 @@ impl Scheduler {
             && self.shared.state().input.decisions.chosen_ops.len() < MAX_CALLS
     }
 
-    /// Gives a program the calls for another round. It takes any number of them.
+    /// Resets the budget of calls for another round, if the test has `servers`. Its client programs
+    /// can make any number of calls.
     pub(super) fn refill_calls(&mut self) {
         if self.draft.servers.is_some() {
             self.calls_left = CALLS_PER_ROUND;
-            // Most real servers pass a call on, so a failure seldom means "ask the leader".
+            // Most real servers forward calls to the leader, so a failure seldom marks a follower.
             self.has_leader = false;
         }
     }
@@ -275,8 +278,9 @@ impl Scheduler {
         }
     }
 
-    /// Takes a server out while its update overlaps another, and overlaps it again on its return.
-    /// An update that was waiting for a lock may then go on, although its lease has expired.
+    /// Takes a server out while its update overlaps another server's, and makes more updates before
+    /// and after it returns. An update that was waiting for a lock may then continue, although its
+    /// lease has expired.
     async fn crowded_round(&mut self, victim: NodeId) {
         let mut kinds = vec![FaultKind::Pause, FaultKind::Pause, FaultKind::Cut];
         kinds.retain(|kind| self.can_hit(victim, *kind));
@@ -353,8 +357,9 @@ impl Scheduler {
         }
     }
 
-    /// Picks the kind of a round's outage. Only a restart shows whether an operator's change has
-    /// reached the disk whole, so those kinds come first after one.
+    /// Picks the kind of a round's outage. `follows_operator` means after an `admin` command or a
+    /// member's removal. Faults that end the process are then preferred, because only a restart
+    /// shows whether the change reached the disk completely.
     pub(super) fn pick_kind(
         &mut self,
         victim: NodeId,
@@ -385,7 +390,8 @@ impl Scheduler {
         let mut sides = Sides { cut_off: others, bridges: Vec::from_iter(bridge) };
         sides.cut_off.insert(0, victim);
 
-        // If the victim is no server, the visitor must ask one on the other side where to go.
+        // If clients do not call the victim directly, the visitor must also reach a server on the
+        // other side, to be directed to the victim.
         let needs_both_sides =
             !self.servers.contains(&victim) || self.chance(odds::VISITOR_BRIDGES);
         let side = if needs_both_sides { &mut sides.bridges } else { &mut sides.cut_off };
@@ -417,7 +423,8 @@ impl Scheduler {
             self.persist(Role::Update).await;
         }
 
-        // A victim that was not needed may still start an election, or let a lease expire.
+        // Even if the others never needed the victim, its absence may later trigger an election or
+        // expire a lease. So sometimes wait, and update again.
         let is_running = self.outages.iter().any(Outage::keeps_process);
         let linger = pick(&mut self.rng, &[0, 0, 0, 2, 6]) * SECOND;
         if is_running && linger > 0 {
@@ -436,7 +443,8 @@ impl Scheduler {
         }
     }
 
-    /// Calls a victim that may still believe that it leads. The style draws a missing `role`.
+    /// Calls a victim that may still believe that it leads. If `role` is `None`, the run's style
+    /// chooses between a read and an update.
     pub(super) async fn visit(&mut self, victim: NodeId, role: Option<Role>) {
         let own = self.outages.iter().find(|outage| outage.nodes.contains(&victim));
         let Some(outage) = own.filter(|outage| outage.keeps_process()) else { return };
@@ -475,8 +483,8 @@ impl Scheduler {
         self.await_answer(call).await
     }
 
-    /// Repeats an operation on a server that has failed it, although another has since succeeded.
-    /// That success alone shows no failover, because the other server may have led all along.
+    /// Repeats an operation on a server that failed it, after another server has succeeded. That
+    /// other success does not prove a failover, because the other server may have led all along.
     pub(super) async fn ask_again(&mut self, role: Role, server: NodeId) {
         let responder = self.responder;
 
@@ -498,6 +506,7 @@ impl Scheduler {
         for attempt in 1.. {
             let Some(call) = self.call(role, server).await else { return false };
             if self.await_end(call, MAX_ATTEMPT).await {
+                // A success on a server that has not failed does not prove a failover.
                 let is_unclear =
                     is_program && !self.outages.is_empty() && !failed.contains(&server);
                 if is_unclear && let Some(&first) = failed.first() {

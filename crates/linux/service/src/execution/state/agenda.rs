@@ -1,21 +1,27 @@
 //! The actions of a run that are due: at fixed times, at system calls, or after their anchors.
+//!
+//! An *anchor* times a fault or a call relative to an earlier event. A *rank* orders actions that
+//! have the same time. A *stop* is the kernel halting a thread at a system call, which it reports
+//! by a number. A run is *bound* when it learns its full case: see `order`.
 
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use world::Origin;
 use world::parts::Act;
 
-/// The ranks of a bound case's faults and calls among simultaneous actions. They come before all
-/// others, so that their order is the same whenever they are bound.
+/// The first rank of a bound case's faults. The case's faults and calls rank before all other
+/// actions, so that their order does not depend on when the case was bound.
 pub(in crate::execution) const FAULT_RANKS: u64 = 0;
+/// The first rank of a bound case's calls.
 pub(in crate::execution) const CALL_RANKS: u64 = 1 << 32;
+/// The first rank of all other actions.
 const LATER_RANKS: u64 = 2 << 32;
 
-/// A stop at a system call has this plus the id of a fault that only services have, or else the
-/// index of another fault.
+/// The base of the stop numbers of service faults, to which the fault's id is added. A smaller stop
+/// number is the index of a fault in the plan.
 pub(in crate::execution) const FIRST_STOP: usize = 1 << 40;
 
-/// The stop that releases a call has this plus the call's id.
+/// The base of the stop numbers that release anchored calls, to which the call's id is added.
 pub(in crate::execution) const FIRST_CALL_STOP: usize = 1 << 41;
 
 /// The point from which a fault counts system calls or packets, up to the one that it hits.
@@ -25,7 +31,8 @@ pub(in crate::execution) enum CountFrom {
     Start,
     /// The start of the call with this id.
     Call(u32),
-    /// An earlier fault. Each node has its own count, because one that is stopped restarts first.
+    /// An earlier fault. Each node counts separately, because a node that the fault stops begins to
+    /// count only when it restarts.
     Fault { origin: Origin, node: NodeId },
 }
 
@@ -43,7 +50,7 @@ pub(in crate::execution) enum Due {
     Act(Act),
     /// Cuts the power of a node after its sync has failed. Holds the fault's index.
     LoseFailedSync(usize),
-    /// The moment of the service's own fault with this id has come.
+    /// Injects the service fault with this id.
     ServiceFault(u32),
     /// The stall of syncs with this id ends.
     ResumeSyncs(u32),
@@ -85,8 +92,8 @@ pub(in crate::execution) struct Agenda {
     actions: BTreeMap<(u64, u64), Due>,
     /// The number of calls of [`add`](Self::add).
     added: u64,
-    /// The calls that have begun and the faults that have struck, and with `true` the calls that
-    /// have ended.
+    /// The events that anchors can count from, and that have happened. The flag is `false` for the
+    /// start of a call, a fault or a boot, and `true` for the end of a call.
     reached: BTreeSet<(Origin, bool)>,
     /// The calls that need not wait for their anchors any longer.
     released: BTreeSet<u32>,
@@ -99,7 +106,8 @@ impl Agenda {
         self.actions.insert((at, LATER_RANKS + self.added), due);
     }
 
-    /// Replaces the actions of a bound case with these: all, or those `after` a time.
+    /// Replaces the bound case's actions with `actions`, keyed by time and rank. If `after` is set,
+    /// only actions later than that time are added.
     pub(in crate::execution) fn replace_case(
         &mut self,
         actions: impl Iterator<Item = ((u64, u64), Due)>,

@@ -22,8 +22,8 @@ const ID_BLOCK: u32 = 1000;
 
 /// The state of a run's clients, and their history.
 ///
-/// Each operation ends at most once, so those that are open or have succeeded are never more than
-/// those begun. No process and no scripted id is handed out twice.
+/// Each operation ends at most once, so the open and the successful operations together never
+/// outnumber the started ones. `new_process` and `take_id` never return a number twice.
 #[derive(Default)]
 pub(in crate::execution) struct Clients {
     /// The client code for generated calls, once the clients have started.
@@ -55,7 +55,8 @@ impl Clients {
     pub(super) fn new(case: Option<&ServiceCase>) -> Self {
         let calls = case.iter().flat_map(|case| &case.calls).map(|call| call.id);
         let faults = case.iter().flat_map(|case| &case.faults).map(|fault| fault.id);
-        // A shared start cannot depend on the case's calls and faults.
+        // Cases that share a start must get the same ids in it, so use a base that does not depend
+        // on the case's calls and faults.
         let least = if case.and_then(starts::of).is_some() { u16::MAX.into() } else { 0 };
         let highest = calls.chain(faults).fold(least, u32::max);
 
@@ -161,7 +162,7 @@ pub(in crate::execution) struct OperationCounts {
 pub(in crate::execution) struct Solo {
     /// The result of the test's thread.
     pub(in crate::execution) verdict: Option<Verdict>,
-    /// When the first run's body has asked for the heal, or has ended well.
+    /// When the first run's body asked for the heal or ended successfully, whichever came first.
     pub(in crate::execution) ended_at: Option<u64>,
 }
 
@@ -174,8 +175,9 @@ pub(in crate::execution) struct CallEnd {
 
 /// The generated calls, each of which is queued, then taken, and then ended.
 ///
-/// The adversary wakes a client for each call, and dismisses all at the end. So a client does the
-/// same whether its calls are known from the start, or a scheduler adds them during the run.
+/// The run's main loop wakes a client for each call, and *dismisses* all clients at the end, which
+/// lets them exit. So a client behaves the same whether its calls are known from the start, or a
+/// scheduler adds them during the run.
 #[derive(Default)]
 pub(in crate::execution) struct Queues {
     calls: BTreeMap<u16, VecDeque<Call<Data>>>,
@@ -220,8 +222,8 @@ impl Queues {
         Some(call)
     }
 
-    /// Takes a client's next call if that `is_due`, and otherwise lets the client wait. A client
-    /// that is dismissed gets `None`.
+    /// Takes a client's next call if `is_due`, and otherwise registers the client's waker. Yields
+    /// `None` once the clients are dismissed.
     pub(in crate::execution) fn poll_pop(
         &mut self,
         client: u16,
@@ -264,7 +266,7 @@ impl Queues {
         kernel::uninterrupted(|| self.idle.remove(&client).into_iter().for_each(Waker::wake));
     }
 
-    /// Lets this many clients end, if all calls have.
+    /// Dismisses the clients, of which there are `clients`, if every call has ended.
     pub(in crate::execution) fn dismiss_if_idle(&mut self, clients: u16) {
         if self.unfinished == 0 && !self.are_dismissed {
             self.are_dismissed = true;

@@ -20,7 +20,7 @@ pub(in crate::execution) struct Collector {
     events: Vec<(u64, Event)>,
     /// The commands that have run on the body's machine, each with its start, in order.
     own_commands: Vec<(u64, Role)>,
-    /// When each command has last read a reply, and whose.
+    /// For each command, the time of the last reply that it read, and the node that sent it.
     repliers: BTreeMap<Role, (u64, NodeId)>,
     /// The start of each operation, and its kind if that is known.
     operations: Vec<(u64, Option<String>)>,
@@ -58,14 +58,14 @@ impl Collector {
         self.report(at, Event::Reply { to, sent });
     }
 
-    /// Returns the node whose reply a command has read last, if it has since this time.
+    /// Returns the sender of the last reply that a command read, unless that was before `since`.
     pub(in crate::execution) fn replier(&self, command: Role, since: u64) -> Option<NodeId> {
         let (at, node) = *self.repliers.get(&command)?;
         (at >= since).then_some(node)
     }
 
-    /// Records a response to a Rust test. Its body may do anything with it, so it counts as
-    /// checked.
+    /// Records a response to a Rust test. The harness cannot see what the body does with a
+    /// response, so it counts every one as checked.
     pub(in crate::execution) fn respond(&mut self, started: u64, end: u64) {
         if !self.client_kind.is_system() {
             self.report(end, Event::Response { started });
@@ -112,8 +112,9 @@ impl Collector {
         })
     }
 
-    /// Takes the events in order, with only the faults that need evidence. `effects` are the kinds
-    /// of generated faults that have had an effect. With `is_alone`, the test has no other machine.
+    /// Takes the events in order of time, without the faults that need no evidence. `effects` are
+    /// the kinds of generated faults that have had an effect. `is_alone` means that the test's own
+    /// machine is the only node.
     pub(in crate::execution) fn take_events(
         &mut self,
         effects: Faults,
@@ -128,15 +129,17 @@ impl Collector {
                 untimed = untimed.without(Faults::NONE.with(kind));
                 effects.includes(kind)
             }
-            // A Rust body can check its own fault in other ways, such as by a call that must fail.
+            // A Rust test can check a scripted fault in other ways, such as by a call that must
+            // fail. So keep only those that stop a process and are followed by a call.
             Event::Fault { kind, .. } => {
                 self.client_kind.is_system() || STOPPING.includes(kind) && *at <= last_call
             }
             _ => true,
         });
 
-        // Random delays and losses have no time of their own. Without other machines, they hit the
-        // test itself, whose own result judges them.
+        // Effective kinds without an event, such as random delays and losses, are placed at time 0.
+        // Skip them if the test has no other machine: they hit the test itself, whose result checks
+        // them.
         if !is_alone {
             let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
             events.splice(0..0, untimed.all().map(fault));

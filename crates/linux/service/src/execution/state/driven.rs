@@ -1,4 +1,7 @@
-//! What the `driver` of a trial from a `tribunal.toml` has recorded in its run.
+//! The data that the `driver` records while it runs a test from a `tribunal.toml`.
+//!
+//! After the faults end, a *recovery phase* checks that the system works again. In a *watch*, the
+//! machines idle so that a crash loop can show. The *first run* has no faults.
 
 use super::clients::OperationCounts;
 use super::contained::Contained;
@@ -13,7 +16,8 @@ use std::time::Duration;
 /// The settings and observations that a `Driver` has recorded in its run.
 #[derive(Default)]
 pub(in crate::execution) struct Driven {
-    /// While a case without a recovery phase watches exits, the machines that have failed.
+    /// The machines that have failed during the watch of a case without a recovery phase. `None`
+    /// outside such a watch.
     pub(in crate::execution) watched: Option<BTreeSet<NodeId>>,
     /// How long the clients have taken in the first run.
     pub(in crate::execution) calm_length: Duration,
@@ -33,7 +37,7 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) history: Option<String>,
     /// The calls that a history's checker has cited.
     pub(in crate::execution) cited: Vec<u32>,
-    /// The calls that a story shows beside those.
+    /// The calls that the printed trace shows to explain the cited ones.
     pub(in crate::execution) related: Vec<u32>,
     /// Whether the clients do nothing, because the test has only a script.
     pub(in crate::execution) hides_clients: bool,
@@ -70,7 +74,7 @@ pub(in crate::execution) struct Recovery {
     pub(in crate::execution) ending: Option<Asked>,
     /// When the machines were ready again after the heal.
     pub(in crate::execution) ready_at: Duration,
-    /// The connections that they held then. Each may be dead, and make one request fail.
+    /// The number of connections open at `ready_at`. Each may be dead, and make one request fail.
     pub(in crate::execution) held_connections: usize,
     /// When the latest round began.
     pub(in crate::execution) round_began: Duration,

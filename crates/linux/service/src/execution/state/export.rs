@@ -1,4 +1,4 @@
-//! The disk that the user has asked a run to write to the host, as `tribunal export` does.
+//! Exports a machine's disk from a run to the host, for `tribunal export`.
 
 use super::topology::Topology;
 use explorer::engine::Disk;
@@ -21,6 +21,8 @@ impl Export {
     pub(in crate::execution) fn keep_if_due(&mut self, topology: &Topology, boot: Option<NodeId>) {
         let Disk { node, crash, .. } = self.disk;
         let machine = &topology[node];
+        // Without `--crash`, the disk is taken at the end of the run. With it, the disk is taken
+        // after the nth crash, before the node can start again.
         let is_due = match crash {
             None => boot.is_none(),
             Some(nth) => {

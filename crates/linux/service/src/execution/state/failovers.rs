@@ -4,13 +4,14 @@
 //! running members. In a *failover*, a server fails an operation while another machine is out, and
 //! then answers one of the same kind, although that machine is still out. No verdict rests on this.
 //!
-//! Nothing but the system itself may have ended the failures. So each of these is no failover:
+//! The system must have ended the failures by itself. So these do not count as failovers:
 //!
-//! - A follower refuses an update, and the leader then accepts one. That is another server.
-//! - A fault begins or ends in between, or a packet is delayed at random.
-//! - The server has just returned, and may still be starting. Or another machine has, and has not
-//!   talked to its peers yet.
-//! - The system had not yet answered anything, so its failures did not begin with the outage.
+//! - One server fails and a different one answers, as when a follower refuses an update and the
+//!   leader accepts it.
+//! - A fault begins or ends between the two calls, or a packet is delayed at random.
+//! - The server has just restarted or resumed, and may still be starting. The same applies if
+//!   another machine has just returned, and has not sent anything to a peer yet.
+//! - The system had never answered before, so its failures did not begin with the outage.
 
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +22,9 @@ const START_TIME_NS: u64 = 3_000_000_000;
 /// What the ends of calls have shown about failovers.
 #[derive(Default)]
 pub(in crate::execution) struct Failovers {
-    /// The numbers of the trace's events and random faults that have been looked at.
+    /// The number of trace events already examined.
     pub(in crate::execution) seen_events: usize,
+    /// The number of random packet delays and losses already examined.
     pub(in crate::execution) seen_random_faults: usize,
     /// The machines that were out when the latest call ended.
     out: Vec<NodeId>,
@@ -38,7 +40,7 @@ pub(in crate::execution) struct Failovers {
 }
 
 struct Failures {
-    /// The start of the first.
+    /// When the first of the failed calls began.
     since: u64,
     /// The servers whose failures only the outage explains.
     servers: BTreeSet<NodeId>,

@@ -1,4 +1,4 @@
-//! Which faults a run has planned and injected, and which of them are still in effect.
+//! Tracks which faults a run has planned and injected, and which of them are still in effect.
 //!
 //! *Generated* faults come from the case, and *scripted* ones from the test's body. The generated
 //! kinds that protocols have too are in the *plan*, and are known by their indices there. Those
@@ -19,8 +19,8 @@ use world::{Clock, Faults, Origin};
 
 /// The state of a run's faults.
 ///
-/// Neither the heal nor a branch is ever undone. What the faults have done only accumulates: a kind
-/// stays injected after its fault has ended, and the errors of the clocks are their largest so far.
+/// Neither the heal nor a branch is ever undone. The records only accumulate: a kind stays in
+/// `injected` after its fault has ended, and the clock errors are the largest so far.
 pub(in crate::execution) struct Adversary {
     pub(in crate::execution) plan: Plan,
     pub(in crate::execution) origins: Origins,
@@ -32,9 +32,9 @@ pub(in crate::execution) struct Adversary {
     pub(in crate::execution) rollout: Rollout,
     /// The branch that is still to come.
     pub(in crate::execution) branch: Option<Branch>,
-    /// The time until which `Trial::heal` waits. The body's time limit does not run before.
+    /// The time until which `Trial::heal` waits. The body's time limit starts no earlier than this.
     pub(in crate::execution) recovered_at: u64,
-    /// Whether the call has begun for which a machine's breakpoints wait.
+    /// Whether the call that activates a machine's breakpoints has begun.
     pub(in crate::execution) has_set_breakpoints: bool,
     /// For each machine, when a packet to or from it was last lost or delayed.
     pub(in crate::execution) packet_fault_at: BTreeMap<NodeId, u64>,
@@ -124,7 +124,8 @@ impl Adversary {
         self.injected
     }
 
-    /// Returns those kinds, and those that have taken effect without an injection of their own.
+    /// Returns the injected kinds, and those that took effect without an injection, such as random
+    /// delays.
     pub(in crate::execution) fn kinds_so_far(&self) -> Faults {
         self.injected.and(self.plan.effects())
     }
@@ -177,7 +178,7 @@ pub(in crate::execution) enum MachineAction {
     LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
 }
 
-/// What the script has done to the links. Each is directed, from its first machine to its second.
+/// The links that the script has partitioned or held. Each is directed, and stored as `(from, to)`.
 #[derive(Default)]
 pub(in crate::execution) struct ScriptedFaults {
     partitioned: BTreeSet<(NodeId, NodeId)>,
@@ -233,7 +234,7 @@ pub(in crate::execution) struct ServiceFaults {
     pub(in crate::execution) answered: node::Set<NodeId>,
 }
 
-/// One of those faults, once it is armed or injected.
+/// A service fault that has been armed or injected.
 #[derive(Clone, Copy)]
 pub(in crate::execution) struct Started {
     pub(in crate::execution) kind: ServiceKind,
@@ -274,7 +275,7 @@ pub(in crate::execution) struct Deployment {
     pub(in crate::execution) is_new: bool,
 }
 
-/// A rolling upgrade. At most one of its deployments is in progress, and none waits twice.
+/// A rolling upgrade. At most one deployment is in progress, and the queue has no duplicates.
 #[derive(Default)]
 pub(in crate::execution) struct Rollout {
     waiting: VecDeque<Deployment>,
@@ -318,7 +319,7 @@ impl Rollout {
         (topology[node].incarnation > before).then_some(node)
     }
 
-    /// Records that this machine is ready.
+    /// Records that the machine being deployed is ready.
     pub(in crate::execution) fn settle(&mut self) {
         debug_assert!(self.current.is_some(), "only a deployment settles");
         self.is_settling = true;

@@ -1,4 +1,4 @@
-//! What a run has found besides the result of the test's body.
+//! The findings of a run, apart from the result of the test's body.
 //!
 //! The harness may reach a verdict of its own, as when a server exits. That ends the run. The rest
 //! is *evidence* that the run has checked something: untimed *facts*, such as that a kind of fault
@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The findings of a run.
 ///
-/// The first verdict stands, because a later one is usually its consequence. The facts never
-/// include [`Fact::Unchecked`], which matters only together with its time.
+/// Only the first verdict is kept, because a later one is usually its consequence.
+/// [`Fact::Unchecked`] is stored in the collector and not in `facts`, because its time matters.
 #[derive(Default)]
 pub(in crate::execution) struct Findings {
     verdict: Option<Verdict>,
@@ -24,7 +24,8 @@ pub(in crate::execution) struct Findings {
     facts: BTreeSet<Fact>,
     /// How often each mark was reached.
     marks: BTreeMap<String, u32>,
-    /// How often the body has woken up since it exceeded the default time limit, if it has.
+    /// The number of the body's wakeups since it exceeded the default time limit. `None` before
+    /// that.
     overtime: Option<u32>,
     pub(in crate::execution) collector: Collector,
     pub(in crate::execution) invariants: Invariants,
@@ -62,7 +63,7 @@ impl Findings {
         }
     }
 
-    /// Blames the verdict that follows on a mistake in the test, unless there already is one.
+    /// Attributes the next verdict to a mistake in the test. Does nothing if a verdict exists.
     pub(in crate::execution) fn note_refusal(&mut self) {
         self.is_refused |= self.verdict.is_none();
     }
@@ -111,7 +112,8 @@ impl Findings {
         self.overtime.is_some()
     }
 
-    /// Counts a wakeup of the body. Returns how many it has had since that limit, if it is past it.
+    /// Counts a wakeup of the body, and returns the count since the default time limit was
+    /// exceeded. Returns `None` before that.
     pub(in crate::execution) fn count_wakeup(&mut self) -> Option<u32> {
         self.overtime = self.overtime.map(|wakeups| wakeups + 1);
         self.overtime

@@ -15,11 +15,11 @@ use std::collections::BTreeSet;
 use world::parts::{AnyKind, Plan, Tag, nanos};
 use world::{Call, Fault, FaultKind, Origin, Place, TraceEvent};
 
-/// What a run executes.
+/// The options and the case that a run executes.
 ///
-/// A run has a case from its start, or never gets one. That case may be replaced by one with the
-/// same past, and a scheduler may add to it. Each setting that varies is declared with one list of
-/// values.
+/// A run has a case from its start, or never gets one. The case may be replaced by one that would
+/// have run identically so far, and a scheduler may add to it. A varied setting must be declared
+/// with the same list of values each time.
 pub(in crate::execution) struct Input {
     pub(in crate::execution) options: Options,
     case: Option<ServiceCase>,
@@ -28,12 +28,12 @@ pub(in crate::execution) struct Input {
     pub(in crate::execution) decisions: Decisions,
 }
 
-/// The scheduler's decisions, as far as the run's case does not show them.
+/// The scheduler's decisions that the run's case does not record.
 #[derive(Default)]
 pub(in crate::execution) struct Decisions {
-    /// For each call that it has added, the index of its operation.
+    /// For each added call, the index of its operation among the draft's operations.
     pub(in crate::execution) chosen_ops: Vec<usize>,
-    /// The indices of the faults that it has taken back.
+    /// The indices of the faults that the scheduler withdrew before they were injected.
     pub(in crate::execution) withdrawn: BTreeSet<usize>,
 }
 
@@ -100,7 +100,7 @@ impl Input {
         faults::all(self.configs())
     }
 
-    /// Returns the one of those with this id.
+    /// Returns the service fault with this id, and its node.
     pub(in crate::execution) fn service_fault(&self, id: u32) -> Option<(NodeId, ServiceFault)> {
         faults::find(self.case()?, id)
     }

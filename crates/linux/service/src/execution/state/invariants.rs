@@ -1,4 +1,6 @@
-//! The claims that a run's invariants remember.
+//! Stores the claims against which a run's invariants are checked.
+//!
+//! A *claim* is one call of `probe::agree` or `probe::never_decreases`.
 
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -11,7 +13,7 @@ pub(in crate::execution) struct Claimed {
     pub(in crate::execution) at: u64,
     /// Its value, as a report shows it.
     pub(in crate::execution) value: String,
-    /// Its file and line, or nothing.
+    /// The file and line of the call, or empty if unknown.
     pub(in crate::execution) source: String,
 }
 
@@ -22,17 +24,18 @@ pub(in crate::execution) struct Conflict {
     pub(in crate::execution) claims: [Claimed; 2],
 }
 
-/// What a claim has met among the earlier ones.
+/// The result of comparing a claim with the earlier ones.
 pub(in crate::execution) struct Comparison {
-    /// Whether there was one that could have differed.
+    /// Whether an earlier claim existed that could have differed.
     pub(in crate::execution) is_compared: bool,
-    /// The one that it contradicts.
+    /// The earlier claim that the new one contradicts, if any.
     pub(in crate::execution) contradicted: Option<Claimed>,
 }
 
 /// The claims with which later ones are compared.
 ///
-/// The first claim of a key is never replaced. A highest value falls only with its machine's disk.
+/// The first claim for a key is never replaced. A machine's highest value is reset only when its
+/// disk is wiped.
 #[derive(Default)]
 pub(in crate::execution) struct Invariants {
     /// The first claim of `agree`, by its name and its key.
@@ -55,13 +58,13 @@ impl Invariants {
         let first = entry.or_insert_with(|| new.clone());
 
         Comparison {
-            // One process would hardly disagree with itself.
+            // Agreement within one process is no evidence, as it would rarely disagree with itself.
             is_compared: (first.node, first.incarnation) != (new.node, new.incarnation),
             contradicted: (first.value != new.value).then(|| first.clone()),
         }
     }
 
-    /// Compares a claim with its machine's highest, which it must not be below.
+    /// Checks that a claim is not below the highest value that its machine has claimed.
     pub(in crate::execution) fn never_decrease(
         &mut self,
         name: &str,
@@ -83,7 +86,8 @@ impl Invariants {
         Comparison { is_compared, contradicted }
     }
 
-    /// Forgets the values of a machine that has lost its disk. What it has agreed to still holds.
+    /// Forgets the `never_decreases` values of a machine that has lost its disk. Its `agree` claims
+    /// still apply.
     pub(in crate::execution) fn forget_highest(&mut self, node: NodeId) {
         self.highest.retain(|(owner, _), _| *owner != node);
     }

@@ -1,9 +1,10 @@
-//! What a Rust test's clients have seen of their servers, for the checks at the end of a case.
+//! Tracks which servers have answered a Rust test's clients, for the checks at the end of a case.
 
 use crate::evidence::liveness::Liveness;
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The answered and unanswered calls of a run.
 #[derive(Default)]
 pub(in crate::execution) struct Answers {
     /// The id of the last call that each server has answered.
@@ -12,8 +13,10 @@ pub(in crate::execution) struct Answers {
     pub(in crate::execution) confirmed: BTreeSet<NodeId>,
     /// The ids of the calls that have gone unanswered.
     pub(in crate::execution) silent: Vec<u32>,
-    /// Those that have hung although the faults had ended, and have not ended since.
+    /// The ids of the calls that began after the heal and hung, and whose retries have all hung
+    /// too.
     pub(in crate::execution) hung: BTreeSet<u32>,
+    /// The results of the final checks.
     pub(in crate::execution) found: Liveness,
 }
 

@@ -27,8 +27,8 @@ pub(in crate::execution) enum Code {
     Program(Program),
 }
 
-/// The harness's hold on a closure's runtime. To *dismantle* that is to drop all its tasks, which
-/// shows where they were waiting.
+/// The harness's handle to a closure's tokio runtime. *Dismantling* the runtime drops all its
+/// tasks, which reveals where they were waiting.
 #[derive(Default)]
 pub(in crate::execution) struct Runtime {
     /// Wakes its main future, while that runs.
@@ -40,22 +40,25 @@ pub(in crate::execution) struct Runtime {
 pub(in crate::execution) struct Machine {
     pub(in crate::execution) id: kernel::Id,
     pub(in crate::execution) ip: Ipv4Addr,
-    /// The address at which it starts next, if that is another.
+    /// The new address for its next start, if a fault has moved it.
     pub(in crate::execution) next_ip: Option<Ipv4Addr>,
     pub(in crate::execution) folder: PathBuf,
     pub(in crate::execution) container: Option<Contained>,
+    /// The restart state and rules of a Compose service.
     pub(in crate::execution) life: Option<Lifecycle>,
     pub(in crate::execution) supervisor: Option<Supervisor>,
-    /// Whether a stop begins with its signal, if the fault decides that.
+    /// Overrides how the next stop happens: `Some(true)` sends the stop signal first, and
+    /// `Some(false)` kills. With `None`, `machines::stops` decides.
     pub(in crate::execution) is_stop_planned: Option<bool>,
+    /// The code to run. `None` before the test provides it, and once the machine must stay down.
     pub(in crate::execution) code: Option<Code>,
-    /// Whether that is its container's entrypoint, so that only PID 1 is asked to stop.
+    /// Whether `code` is the container's entrypoint, so that only PID 1 gets the stop signal.
     pub(in crate::execution) runs_entrypoint: bool,
     /// The new version of its code, if it has two.
     pub(in crate::execution) upgrade: Option<Code>,
     /// Whether it starts with the new version. If `None`, the versions alternate.
     pub(in crate::execution) is_upgraded: Option<bool>,
-    /// The number of its closures that have begun to run.
+    /// How many times a closure has started on it. Unlike `incarnation`, this ignores programs.
     pub(in crate::execution) lives: u32,
     pub(in crate::execution) runtime: Runtime,
     /// Whether its first start is over.
@@ -66,29 +69,31 @@ pub(in crate::execution) struct Machine {
     /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
     pub(in crate::execution) grace: Option<Duration>,
     pub(in crate::execution) stopping: Option<Stopping>,
-    /// Whether a generated crash waits until its latest restart is over.
+    /// Whether generated crashes are postponed until `startup_time` after each restart.
     pub(in crate::execution) is_sheltered: bool,
-    /// Whether its job is running, once one has started.
+    /// Whether its one-off job is running. `None` if it has never started one.
     pub(in crate::execution) is_job_running: Option<bool>,
     pub(in crate::execution) up: bool,
+    /// The number of its latest process, from 1. It is 0 before the first start.
     pub(in crate::execution) incarnation: u32,
     /// When its latest process has started.
     pub(in crate::execution) started_at: u64,
-    /// Whether its program, which may exit, last did so with an error soon after its start.
+    /// Whether its last exit was a failure that its restart policy allows, soon after a start.
     pub(in crate::execution) has_failed: bool,
-    /// The number of its latest processes that have all failed soon after their start.
+    /// The number of consecutive exits that set `has_failed`.
     pub(in crate::execution) quick_failures: u32,
     /// The number of its processes that have failed since all faults ended.
     pub(in crate::execution) late_failures: u32,
     /// The number of its exits during the recovery phase's watch.
     pub(in crate::execution) watched_exits: u32,
-    /// When its processes began to fail soon after each start, without a fault, and how many have.
+    /// The start time and the number of exits of the current crash loop: a series of failures soon
+    /// after each start, without a fault.
     pub(in crate::execution) crash_loop: Option<(u64, u32)>,
     /// How long its process must run to count as recovered, once `restart_on_exit` has applied.
     pub(in crate::execution) stable_time: Option<u64>,
     /// When its process should have recovered from its last restart, pause or disk fault.
     pub(in crate::execution) ready_at: u64,
-    /// The time that it gets for that.
+    /// The time allowed for a start or a recovery, in nanoseconds.
     pub(in crate::execution) startup_time: u64,
     /// The extra time that its syncs take.
     pub(in crate::execution) sync_delay: u64,
@@ -100,7 +105,7 @@ pub(in crate::execution) struct Machine {
     pub(in crate::execution) scripted: Scripted,
     /// The number of steps that have prepared its disk.
     pub(in crate::execution) setup_steps: u32,
-    /// The name of the last of them.
+    /// The name of the last step that has prepared its disk.
     pub(in crate::execution) last_step: Option<String>,
 }
 
@@ -188,7 +193,7 @@ impl Machine {
         self.ready_at = self.ready_at.max(kernel::now() + self.startup_time);
     }
 
-    /// Returns the time until which no generated crash may hit it, if that lies ahead.
+    /// Returns the time until which generated crashes are postponed, or `None` if they are not.
     pub(in crate::execution) fn sheltered_until(&self) -> Option<u64> {
         let end = self.started_at + self.startup_time;
         (self.is_sheltered && self.up && self.incarnation > 1 && kernel::now() < end).then_some(end)
@@ -202,7 +207,8 @@ impl Machine {
         }
     }
 
-    /// Tells its life cycle of an exit, and returns what follows.
+    /// Reports an exit to the Compose life cycle, and returns the next state. Returns `None` if the
+    /// machine is not a Compose service.
     pub(in crate::execution) fn note_exit(&mut self, is_success: bool) -> Option<Status> {
         let uptime = Duration::from_nanos(self.uptime());
         self.life.as_mut()?.exit(uptime, is_success)
@@ -270,13 +276,14 @@ impl Supervisor {
 pub(in crate::execution) struct Damage {
     /// Whether it gets its first disk back when it starts next.
     pub(in crate::execution) needs_wipe: bool,
-    /// If a script has ordered damage to a file before that start: a text in the file's path.
+    /// If a script has requested damage to a file at the next start: a substring of the file's
+    /// path.
     pub(in crate::execution) needs_rot: Option<String>,
     /// Whether the disk may have an incomplete write, as after a power loss.
     pub(in crate::execution) is_unclean: bool,
     /// Whether a fault has destroyed durable data.
     pub(in crate::execution) is_destroyed: bool,
-    /// Whether the machine has failed to start on that disk, and stays down.
+    /// Whether the machine has failed to start on its damaged disk, and stays down.
     pub(in crate::execution) is_lost: bool,
 }
 
@@ -296,7 +303,7 @@ pub(in crate::execution) struct Scripted {
     pub(in crate::execution) output_from: [usize; 2],
 }
 
-/// Who waits for a machine's output. Each sees every line.
+/// A reader of a machine's output. Each has its own position, so both see every line.
 #[derive(Clone, Copy, PartialEq)]
 pub(in crate::execution) enum Watcher {
     Script,

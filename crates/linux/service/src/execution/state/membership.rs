@@ -1,4 +1,6 @@
-//! The replacement of a cluster's member: how far it has come, and what the test has said about it.
+//! Tracks the replacement of a cluster's member, and holds the test's `leave` and `join` closures.
+//!
+//! The *operator*, in `faults::operator`, removes the member and adds it again.
 
 use crate::workload::{Change, ChangeKind};
 use node::NodeId;
@@ -9,7 +11,7 @@ use std::collections::BTreeMap;
 pub(in crate::execution) enum Stage {
     /// Its fault has struck, and the operator checks the health of the others.
     Due,
-    /// `leave` has been tried, so the member may be out already.
+    /// `leave` is being tried, so the member may already be out of the cluster.
     Leaving,
     /// It has left, and is stopped.
     Away,
@@ -72,7 +74,8 @@ impl Membership {
         self.replacement.filter(|own| own.node == node).map(|own| own.stage)
     }
 
-    /// Returns whether a node may be no member, so that nothing is expected of it.
+    /// Returns whether a node is leaving or has left its cluster, so that nothing is expected of
+    /// it.
     pub(in crate::execution) fn is_absent(&self, node: NodeId) -> bool {
         self.stage(node) == Some(Stage::Leaving) || self.is_stopped(node)
     }

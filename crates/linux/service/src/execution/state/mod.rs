@@ -48,9 +48,9 @@ use waiters::Waiters;
 
 /// The state of one run.
 pub(super) struct State {
-    /// What is run: the test's options, and the case.
+    /// The test's options, and the case.
     pub(super) input: Input,
-    /// The job that the run serves, and how much of that it has learned.
+    /// The job that the run executes, and how much of the job the run has read.
     pub(super) binding: Binding,
     /// The machines, with their groups and their names.
     pub(super) topology: Topology,
@@ -109,7 +109,8 @@ impl State {
         self.waiters.wake_all();
     }
 
-    /// Records that a node's process ends. Waking one of its tasks would use a closed descriptor.
+    /// Marks a node as down, and forgets its tasks' wakers. Waking one of those tasks would use a
+    /// closed file descriptor.
     pub(super) fn set_down(&mut self, node: NodeId) {
         let machine = &mut self.topology[node];
         machine.up = false;

@@ -1,7 +1,9 @@
-//! The job that a run serves, and how much of it the run knows.
+//! Tracks the job that a run executes, and how much of the job the run has read.
 //!
-//! A snapshot of a run serves further jobs, so a run learns its own as late as it can. Until it is
-//! *bound*, it is *pending*: it knows only the start that its case shares with others.
+//! A *job* is a case with the options for running it, and an *order* is a job with the scheduler's
+//! input. A snapshot of a run can be reused for another job only if the run has read nothing in
+//! which the two differ, so a run reads its job as late as it can. The run is *pending* while it
+//! knows only the start that its case shares with others, and *bound* once it has the whole case.
 
 use crate::job::Job;
 use crate::options::ClientKind;
@@ -45,7 +47,7 @@ impl SharedOrder {
     }
 }
 
-/// What a run has learned of its order.
+/// The parts of its order that a run has read.
 ///
 /// The body learns about the order only from the methods here, which remember each answer that can
 /// change the run. A snapshot may serve another order only if that [agrees](Self::agrees_with) with
@@ -58,20 +60,21 @@ pub(in crate::execution) struct Binding {
     told: Told,
     /// Whether the shared start is over, so that the case is bound or is about to be.
     pub(in crate::execution) has_loaded: bool,
-    /// The clients whose programs have started during the shared start.
+    /// The clients whose programs were started early, to load during the shared start.
     pub(in crate::execution) loading: Vec<u16>,
-    /// Whether one of them has done more than load, which abandons the run.
+    /// Whether one of those clients has done more than load. The run is then abandoned, and
+    /// repeated with clients that start later.
     pub(in crate::execution) needs_late_clients: bool,
     /// The draft for a scheduler that has not started yet.
     pub(in crate::execution) draft: Option<Draft>,
-    /// Whether the case has chosen the writes that a power loss discards.
+    /// Whether a node has lost power, so that the run depends on the case's choice of lost writes.
     pub(in crate::execution) has_lost_power: bool,
 }
 
 /// The answers that the body has got. Each is `None` until it has asked.
 #[derive(Default)]
 struct Told {
-    /// The limit, and the numbers of operations of the client programs.
+    /// The argument and the result of `tell_quotas`.
     quotas: Option<(u16, Vec<u16>)>,
     /// The scene up to which the body has replayed a journey.
     scene: Option<String>,
@@ -96,7 +99,7 @@ impl Binding {
         self.order.clone().filter(|_| self.is_pending)
     }
 
-    /// Ends the pending, and returns the whole order.
+    /// Marks the run as bound, and returns the whole order.
     pub(in crate::execution) fn bind(&mut self) -> Option<Order> {
         self.is_pending = false;
         Some(self.order.as_ref()?.lock().clone())
@@ -114,7 +117,8 @@ impl Binding {
         quotas
     }
 
-    /// Returns the name of the write whose scene the case is in.
+    /// Returns the *scene* of a journey's case: the name of the write before which the replay of
+    /// the script stops.
     pub(in crate::execution) fn tell_scene(&mut self) -> Option<String> {
         let scene = scenes::scene_of(&self.order.as_ref()?.lock().job.case)?.to_owned();
         Some(self.told.scene.insert(scene).clone())
@@ -205,7 +209,7 @@ pub(in crate::execution) struct Draft {
 /// The limits of a tour.
 #[derive(Clone, Copy)]
 pub(in crate::execution) struct TourBounds {
-    /// The kinds of faults that only services have, and that it may aim.
+    /// The kinds of service faults that the tour may inject.
     pub(in crate::execution) own_kinds: Faults,
     /// The longest wait for one failover.
     pub(in crate::execution) failover_wait: Duration,

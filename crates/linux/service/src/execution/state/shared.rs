@@ -3,8 +3,8 @@
 //! The state has one lock, which the machines' threads take too. So no task may hold it across an
 //! `await`, or while it starts or ends a machine's process.
 //!
-//! This file has the lock, the waits, and what a test's body declares about its machines. Each job
-//! adds its own methods.
+//! This file has the lock, the waits, and what a test's body declares about its machines. Other
+//! modules add their own methods to [`SharedRun`].
 
 use super::State;
 use crate::evidence::Fact;
@@ -76,7 +76,8 @@ impl SharedRun {
         let here = kernel::here();
         let mut state = self.state();
 
-        // A preempted thread runs on for a moment after its crash.
+        // Do not register a task of a crashed machine, whose preempted thread can still run
+        // briefly.
         let node = here.and_then(|machine| state.topology.node_of(machine));
         if node.is_none_or(|node| state.topology[node].up) {
             state.waiters.add(here, cx.waker());

@@ -1,4 +1,4 @@
-//! How far a run has got with starting its machines.
+//! Tracks the start of a run's machines, and the preparation of their disks.
 //!
 //! A *step* prepares a machine's disk before its code runs, such as by a setup command. Only the
 //! first run performs the steps. It keeps an *image* of the disk after each, for all cases.
@@ -12,8 +12,7 @@ use std::ffi::OsString;
 
 /// The start of a run.
 ///
-/// The start ends at most once, and never begins again. Each wait for readiness that ends has
-/// begun.
+/// The start ends at most once, and never begins again. Each `end_wait` must follow a `begin_wait`.
 pub(in crate::execution) struct Startup {
     is_starting: bool,
     /// The number of unfinished waits for a machine to get ready.
@@ -56,9 +55,9 @@ impl Startup {
     }
 }
 
-/// What the first run has done to prepare the disks.
+/// The steps that the first run has performed to prepare the disks.
 ///
-/// Steps on several machines may overlap, but no moment counts twice in their [time](Self::time).
+/// Steps on several machines may overlap. Their total [time](Self::time) counts an overlap once.
 #[derive(Default)]
 pub(in crate::execution) struct Setups {
     /// The images, by the names of their steps.
@@ -71,7 +70,7 @@ pub(in crate::execution) struct Setups {
     time: u64,
     /// When the latest step ended.
     until: u64,
-    /// For each machine with a step, the state of its volumes that no image has.
+    /// For each machine with a running step, the state of the volumes that disk images leave out.
     omitted: BTreeMap<kernel::Id, Vec<(String, u64)>>,
 }
 

@@ -31,9 +31,9 @@ pub(in crate::execution) fn ip(machine: usize) -> Ipv4Addr {
 
 /// The machines of a run. Indexing it with a node gives that node's [`Machine`].
 ///
-/// Each node has one name and one machine, and no node is ever removed. A case brings all its
-/// nodes, so only the first run adds any. The clients are created once. No two groups have the same
-/// name, but a case's node has no group until the body declares it.
+/// Each node has one name and one machine, and no node is ever removed. A case lists all its nodes
+/// up front, so only the first run adds nodes later. The clients are created once. Group names are
+/// unique, and a case's node has no group until the body declares that group.
 pub(in crate::execution) struct Topology {
     groups: Vec<Group>,
     /// The name of each node's group.
@@ -139,7 +139,8 @@ impl Topology {
         }
     }
 
-    /// Gives the cases a tester without faults, after a first run that has had no clients.
+    /// Declares the tester's group, on which no faults are allowed, after a first run without
+    /// clients.
     ///
     /// # Errors
     /// If one of the test's own nodes has the tester's name.
@@ -239,7 +240,7 @@ impl Topology {
         self.kernel_ids().nth(id.index()).unwrap_or(kernel::Id::TEST)
     }
 
-    /// Returns the node that one of the kernel's machines is.
+    /// Returns the node that runs on a kernel machine, or `None` for a client's or the harness's.
     pub(in crate::execution) fn node_of(&self, machine: kernel::Id) -> Option<NodeId> {
         let index = self.machines().position(|own| own.id == machine)?;
         Some(NodeId(index as u16))
@@ -342,8 +343,8 @@ impl Topology {
         self.group(node).map_or(0, |group| group.may_lose.into())
     }
 
-    /// Returns whether other machines have used up that allowance, so that faults must spare the
-    /// node's disk.
+    /// Returns whether the other machines of a node's group have used up `may_lose`, so that faults
+    /// must spare the node's disk.
     pub(in crate::execution) fn is_protected(&self, node: NodeId) -> bool {
         let is_forfeit = |other: &NodeId| {
             let damage = &self[*other].damage;
@@ -367,7 +368,8 @@ impl Topology {
 
 // Processes.
 impl Topology {
-    /// Returns whether a node's program has failed and has not worked since, although it should.
+    /// Returns whether a node's program has failed and not recovered, unless the node is lost or
+    /// has left.
     pub(in crate::execution) fn keeps_exiting(&self, node: NodeId) -> bool {
         !self.is_gone(node) && self[node].is_failing()
     }

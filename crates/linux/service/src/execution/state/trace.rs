@@ -1,9 +1,9 @@
 //! The trace of a run, and its digest.
 //!
-//! Every run keeps the same events, even if nobody asks for them. Otherwise a run that is shown
-//! would allocate differently from one that is not, and code that hashes addresses would behave
-//! differently in the two. The texts of messages are most of the cost, so a Rust test adds those
-//! only after a run that is shown.
+//! Every run records the same events, whether or not it will be shown. Otherwise a run that is
+//! shown would allocate differently, and code that hashes addresses would behave differently in it.
+//! Formatting the messages is most of the cost, so a Rust test does that after the run, and only if
+//! the run is shown.
 
 use crate::scenario::event::EventData;
 use checkers::Verdict;
@@ -15,6 +15,7 @@ use std::hash::Hash;
 use std::ops::{Deref, DerefMut};
 use world::{Address, Drawn, EventKind, TraceEvent};
 
+/// The most bytes of possible JSON that a run keeps for its report.
 const MAX_JSON_BYTES: usize = 32 << 20;
 
 /// An event with its payload.
@@ -58,7 +59,7 @@ pub(in crate::execution) struct Trace {
     closed: Option<(u64, Verdict)>,
     /// The unfinished futures that were dropped, once a run that is shown has ended.
     pub(in crate::execution) dropped: Vec<kernel::DroppedFuture>,
-    /// An empty list, which is exchanged for that of the pending records.
+    /// An empty buffer to swap with the kernel's list of pending records, which avoids allocating.
     spare_records: Vec<Record>,
     /// The number of sends by nodes.
     pub(in crate::execution) sent: u64,
@@ -69,7 +70,7 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
     pub(in crate::execution) preemptions: Vec<control::Preempted>,
-    /// What its breakpoints have seen, likewise.
+    /// What the kernel's breakpoints have observed, once the run has ended.
     pub(in crate::execution) survey: crate::scenario::races::Survey,
     /// The ends of connections, once the run has ended.
     pub(in crate::execution) closings: Vec<kernel::Closing>,
@@ -77,8 +78,9 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
     /// The error replies of faults, by their connections' numbers, once the run has ended.
     pub(in crate::execution) answers: node::Map<usize, kernel::Answer>,
-    /// The sends and the writes that may be JSON, and the number of their bytes.
+    /// The bytes of the sends and the writes that may be JSON.
     pub(in crate::execution) json: Vec<(Carrier, Vec<u8>)>,
+    /// The total size of the bytes offered to `keep_json`, including those that it dropped.
     json_bytes: usize,
     /// The messages of the machines' panics, once the run has ended.
     pub(in crate::execution) panics: Vec<LogLine>,
@@ -159,7 +161,7 @@ impl Trace {
         records
     }
 
-    /// Keeps that list for its capacity, once it is empty again.
+    /// Keeps the emptied list from `take_records`, to reuse its capacity.
     pub(in crate::execution) fn recycle(&mut self, records: Vec<Record>) {
         debug_assert!(records.is_empty(), "the kernel would return these records again");
         self.spare_records = records;
@@ -200,7 +202,7 @@ pub(in crate::execution) struct LogLine {
     pub(in crate::execution) text: String,
 }
 
-/// What has carried some bytes.
+/// The send or the write to which some captured bytes belong.
 pub(in crate::execution) enum Carrier {
     /// The transfer with this index.
     Send(usize),
@@ -214,6 +216,7 @@ pub(in crate::execution) struct Transfer {
     pub(in crate::execution) index: usize,
     pub(in crate::execution) at: u64,
     pub(in crate::execution) is_send: bool,
+    /// Whether it has an event of its own in the trace.
     pub(in crate::execution) is_traced: bool,
     pub(in crate::execution) message: Message,
     /// The description of its bytes, if it has no event.
@@ -222,12 +225,12 @@ pub(in crate::execution) struct Transfer {
     pub(in crate::execution) excerpt: Option<Excerpt>,
     /// Its machine and the peer. For a send, this is the address of its packet.
     pub(in crate::execution) address: Address,
-    /// What it means to a story, if it has no event.
+    /// Its significance for the printed trace, such as being late or resent.
     pub(in crate::execution) meaning: Option<Meaning>,
 }
 
 impl Transfer {
-    /// Records what it means to a story, unless it has a meaning already.
+    /// Sets the transfer's meaning, unless it has one, and copies the meaning to its event.
     pub(in crate::execution) fn mean(&mut self, events: &mut [RunEvent], meaning: Meaning) {
         let meaning = *self.meaning.get_or_insert(meaning);
         if self.is_traced {
@@ -243,6 +246,7 @@ pub(in crate::execution) struct LostEvent {
     pub(in crate::execution) node: NodeId,
     pub(in crate::execution) at: u64,
     pub(in crate::execution) write: Unsynced,
-    /// The indices of the events with the evidence for the rules that it is the first to use.
+    /// The indices of the events that justify the file system rules which allow this loss. A rule
+    /// is justified only at its first use in the run.
     pub(in crate::execution) evidence: Vec<usize>,
 }

@@ -70,8 +70,8 @@ impl State {
         }
     }
 
-    /// Gives a system's final command, setup and script a column each, in that order, although they
-    /// share the body's machine.
+    /// Moves the events of a system's setup and script to columns of their own. Both share the
+    /// body's machine with the final command, which keeps the body's column.
     fn split_body_column(&self, events: &mut [RunEvent]) {
         // The distances from the body's own column, which the final command keeps.
         const SETUP_OFFSET: u16 = 1;
@@ -177,7 +177,8 @@ fn join_rot(input: &Input, events: &mut [RunEvent]) {
     }
 }
 
-/// Keeps the heal from claiming that all faults end, in a run whose scripted ones go on.
+/// Rewords the heal, whose text says that all faults end, for a run whose scripted faults continue.
+/// Removes the heal if the run had no generated fault.
 fn reword_heal(input: &Input, events: &mut Vec<RunEvent>) {
     let is_generated =
         |event: &RunEvent| event.what == EventKind::Fault && input.fault_kind(event).is_some();

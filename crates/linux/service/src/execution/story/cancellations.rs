@@ -1,5 +1,5 @@
-//! Adds to a Rust test's story what explains most bugs of async code: a message that arrives in
-//! parts, and a future that is dropped before its end.
+//! Adds two common causes of async bugs to a Rust test's printed trace: a message that arrives in
+//! parts, and a future that is dropped before it completes.
 
 use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::{RunEvent, Trace, Transfer};
@@ -8,13 +8,13 @@ use node::NodeId;
 use std::collections::BTreeMap;
 use world::{EventKind, TraceEvent};
 
-/// Adds an event for each message whose reader has found only its beginning.
+/// Adds an event for each message of which a read returned only the first part.
 pub(in crate::execution) fn add_partial_reads(
     trace: &Trace,
     topology: &Topology,
     events: &mut Vec<RunEvent>,
 ) {
-    // The start of each send that has not been mentioned, by its stream and its end.
+    // The start offset of each send not yet reported, keyed by its stream and its end offset.
     let mut sends = BTreeMap::new();
     for Transfer { at, is_send, message, address, .. } in &trace.transfers {
         let read_to = message.bytes.end;
@@ -57,7 +57,7 @@ pub(in crate::execution) fn add_dropped_futures(
     }
 }
 
-/// Inserts an event that belongs to the latest call.
+/// Inserts a `Mark` event at the time `at`, attributed to the last call invoked by then.
 pub(super) fn insert_mark(events: &mut Vec<RunEvent>, at: u64, node: NodeId, text: String) {
     let index = events.partition_point(|event| event.at <= at);
     let earlier = || events[..index].iter().rev();

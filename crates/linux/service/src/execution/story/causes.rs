@@ -1,10 +1,10 @@
 //! Attributes a run's system calls to the calls and faults that caused them, and matches each
 //! receive with its send. Only stories and pages use this.
 //!
-//! The kernel cannot see a cause inside a process. So an event gets the cause of its machine's
-//! previous event, if that was a moment ago. Otherwise a timer must have caused it, and its cause
-//! is the machine's boot. A receive gets the cause of its send, which carries causes across
-//! machines. The cause is stored as the event's `origin`.
+//! The kernel cannot see causes inside a process. So an event inherits the cause of its machine's
+//! previous event, if that one is recent. Otherwise a timer is assumed to have caused it, and it is
+//! attributed to the machine's boot. A receive inherits the cause of its send, which carries causes
+//! across machines. The cause is stored as the event's `origin`.
 //!
 //! A [`Transfer`] is one send or receive. Those of the servers have events in the trace, and those
 //! of the clients do not. All times are in nanoseconds.
@@ -180,7 +180,7 @@ struct Route {
     origin: Origin,
 }
 
-/// What a receive copies from its send.
+/// The fields that a receive copies from its send.
 struct SentMessage<'a> {
     origin: Origin,
     /// Its number on its route, from 1.
@@ -219,8 +219,8 @@ impl<'a> Sent<'a> {
     }
 }
 
-/// Marks the messages that their receiver read more than `usual` later, or never. A message from
-/// after the time `until` may be unread only because the run has ended.
+/// Marks the messages that were read more than `usual` nanoseconds after their send, or never. An
+/// unread message sent at or after `until` is not marked, since the run may just have ended first.
 pub(super) fn mark_late(
     events: &mut [RunEvent],
     transfers: &mut [Transfer],

@@ -35,7 +35,8 @@ pub(in crate::execution) fn describe_preemptions(
     }
 }
 
-/// Says why each lost write was not durable and, `with_sources`, which line has made it.
+/// Adds to each lost write's event why it was not durable. If `with_sources` is set, also adds the
+/// source line that made the write.
 pub(in crate::execution) fn describe_losses(
     trace: &Trace,
     input: &Input,

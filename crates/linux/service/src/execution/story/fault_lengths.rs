@@ -1,8 +1,9 @@
-//! Gives each fault's line the time for which it has really lasted.
+//! Rewrites each fault's event to show how long the fault really lasted.
 //!
-//! That is not known when the fault begins. The scheduler injects an outage that would last until
-//! the heal, and ends it once the others have failed over. The heal may come early too, and a crash
-//! ends a pause. So the lines are rewritten after the run. The digest does not have these lengths.
+//! The duration is not known when the fault begins. The scheduler injects an outage that would last
+//! until the heal, and ends it once the other nodes have failed over. The heal may come early too,
+//! and a crash ends a pause. So the events are rewritten after the run, which leaves the digest
+//! unchanged.
 
 use crate::execution::state::faults::Adversary;
 use crate::execution::state::input::Input;
@@ -34,7 +35,7 @@ pub(in crate::execution) fn correct_fault_lengths(
     add_stall_lengths(trace, faults);
 }
 
-/// Returns the fault that the event with this index announces, as the case has it by now.
+/// Returns the case's current version of the fault that begins at the event with this index.
 fn announced_kind(trace: &Trace, input: &Input, index: usize) -> Option<Kind> {
     let origin = trace.events[index].origin;
     let faults = &input.case()?.faults;
@@ -42,12 +43,13 @@ fn announced_kind(trace: &Trace, input: &Input, index: usize) -> Option<Kind> {
     Some(fault.kind.clone())
 }
 
-/// Returns that fault with its real length, or `None` if its kind has no length.
+/// Returns the fault that begins at the event `index`, with its real duration. Returns `None` if
+/// its kind has no duration.
 fn kind_as_run(trace: &Trace, input: &Input, faults: &Adversary, index: usize) -> Option<Kind> {
     let events = &trace.events;
     let mut kind = announced_kind(trace, input, index)?;
 
-    // A run that a failure has ended keeps the length that its case has.
+    // If a failure ended the run before the heal, assume that the heal would have come as planned.
     let heal = events[index..].iter().find(|event| event.what == EventKind::Heal);
     let planned_heal = world::parts::nanos(input.case()?.heal_at);
     let mut end = heal.map_or(planned_heal, |heal| heal.at);

@@ -1,8 +1,12 @@
-//! Names a finished run's faults as the test does, and tells them from holds and preemptions.
+//! Labels a finished run's faults with their names in the test's settings, and tags the holds and
+//! preemptions.
 //!
 //! An event says what has happened, such as "connection with db is closed". A user who wants to
 //! turn that off needs its word in `faults`, which is `reset`. Events' texts are part of the
 //! digest, so the word is added only after the run.
+//!
+//! A *hold* delays one step so that another request overtakes it. A *stall* is a hold so long that
+//! it counts as a fault.
 
 use crate::execution::faults::exposure::is_stall;
 use crate::execution::secrets::SECRETS;

@@ -1,7 +1,7 @@
 //! Takes the events out of a finished run's trace, for a story or for the search.
 //!
 //! A *story* is the trace that a report shows. Its events get causes and source lines, and repeated
-//! writes are merged. The search needs none of that, but the address of each packet.
+//! writes are merged. The search needs only the bare events, and the address of each packet.
 
 use super::causes::{Attribution, ClientEvent, attribute, mark_late};
 use super::details::{describe_losses, describe_preemptions};
@@ -27,7 +27,7 @@ impl State {
         describe_losses(&self.trace, &self.input, &mut events, package.is_some());
         let Some(package) = package else { return events };
 
-        // The lines of a test are only noise, unless it is its own client.
+        // Show source lines from `tests` only for a test without clients. In others they are noise.
         let folders: &[_] = if self.input.settings().solo {
             &["src", "examples", "tests"]
         } else {

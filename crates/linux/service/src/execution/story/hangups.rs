@@ -102,7 +102,7 @@ pub(in crate::execution) fn add_hangups(
             continue;
         }
 
-        // A closing names the stream that its machine reads, so the server's has the requests.
+        // A closing names the stream that its machine reads. The server reads the requests.
         let is_server = carries_requests(stream);
         let is_hang_up = !is_server && verb != "times out";
         // A system's trace shows the end of the client's command instead.

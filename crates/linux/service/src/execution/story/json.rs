@@ -1,16 +1,16 @@
 //! Describes the sends and the writes that are JSON, by the fields that matter.
 //!
-//! The kernel quotes only the first bytes of each, and those are alike in all of a protocol's
-//! messages. After the run, each is printed without quotes and braces:
+//! The kernel quotes only the first bytes of a send or a write, which tend to be the same in all of
+//! a protocol's messages. After the run, each JSON message is printed without quotes and braces:
 //!
 //! ```text
 //! Append term 2 … entries [index 3] leader_commit 2
 //! ```
 //!
-//! A message that is too long keeps the fields that tell it from others of its *shape*: those with
-//! the same outermost keys. First come the fields that differ from the previous message on its
-//! *route* (its sender, with its receiver or file), then those that differ anywhere in the run.
-//! [`Rank`] has the whole order.
+//! A message that is too long keeps the fields that distinguish it from others of its *shape*, the
+//! messages with the same outermost keys. Fields that differ from the previous message on its
+//! *route* (its sender, with its receiver or file) rank before those that only vary elsewhere in
+//! the run. [`Rank`] has the whole order.
 
 mod value;
 
@@ -35,7 +35,7 @@ struct Parsed {
     messages: Vec<Json>,
 }
 
-/// What a run's messages have in common.
+/// The field values of a run's messages, which show the fields that vary.
 #[derive(Default)]
 struct Shapes {
     fields: BTreeMap<FieldId, FieldHistory>,
