@@ -1,7 +1,7 @@
 //! Decides whether this build can run `tribunal test`, and locates the templates of `init`.
 //!
-//! In a checkout they are in `examples/`. A published crate has copies, whose names end in `.txt`
-//! because cargo leaves out any directory that has a `Cargo.toml`.
+//! In a checkout, the templates are in `examples/`. A published crate has copies in `templates/`,
+//! whose names end in `.txt` because cargo does not package a directory that has a `Cargo.toml`.
 
 #[expect(clippy::disallowed_methods, reason = "cargo describes the target in variables")]
 fn main() {

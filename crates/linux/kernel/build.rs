@@ -1,5 +1,5 @@
-//! Compiles the loader, a small static executable that this crate embeds. It also passes on the
-//! level of optimization.
+//! Compiles the loader, a small static executable that this crate embeds, and exports the
+//! optimization level as `KERNEL_OPT_LEVEL`.
 
 use std::env::var_os;
 use std::path::PathBuf;

@@ -1,14 +1,14 @@
 //! Checks a history that a simulation holds in memory, as `tribunal test` does.
 //!
-//! `tribunal check` judges one history. A test judges many short ones, which faults and shrinking
-//! cut off anywhere, so one that proves nothing must not fail its case. Such a history is
-//! *unchecked*: its verdict is `Holds`, and [`Judgement::checked`] has the reason. The test reports
-//! that reason as an unknown verdict if its cases have not checked enough.
+//! `tribunal check` judges one history. A test judges many short histories, which faults and
+//! shrinking can cut off anywhere, so a history that proves nothing must not fail its case. Such a
+//! history is *unchecked*: its verdict is `Holds`, and [`Judgement::checked`] has the reason. If
+//! too few cases were checked, the test reports that reason as an unknown verdict.
 //!
-//! A history can have several *readings*. If no key repeats, for example, each key may name an
-//! object or be the id of a request. Removing operations can change the reading that the parser
-//! picks. So a reading that was guessed goes into the anomaly's `place`, and thus its signature,
-//! which shrinking preserves.
+//! A history can have several *readings*, or interpretations. If no key repeats, for example, each
+//! key may name an object or be the id of a request. Removing operations can change which reading
+//! the parser picks. A guessed reading is therefore recorded in the anomaly's `place`. That makes
+//! it part of the signature, which shrinking preserves.
 
 mod usage;
 
@@ -32,7 +32,7 @@ pub struct Judgement {
     /// The line (from 1) of the latest invocation whose result could have been wrong, or else the
     /// reason why nothing was checked.
     pub checked: Result<usize, String>,
-    /// The lines whose functions (`f`) the checker uses, by their numbers.
+    /// The lines whose functions (`f`) the checker uses, keyed by line number.
     pub operations: BTreeMap<usize, UsedLine>,
     /// The functions that the checker skipped although they completed with `ok` and a non-null
     /// value other than their argument.
@@ -109,8 +109,9 @@ impl Check {
 
     /// Checks a history.
     ///
-    /// Keys that never repeat may be request ids, or the objects of a history that shrinking has
-    /// cut short. A violation must then exist under both readings.
+    /// If no key repeats, the keys may be request ids, or may name objects in a history that
+    /// shrinking has cut short. A violation is then reported only if both readings have one. The
+    /// checkers `bank` and `unique-ids` are exceptions: they read such keys only as request ids.
     ///
     /// # Errors
     /// The first line that the checker cannot read.
@@ -122,8 +123,8 @@ impl Check {
             return Ok(judgement);
         }
 
-        // These workloads rarely have several objects, and often have request ids, so that reading
-        // alone decides.
+        // These workloads rarely have several objects and often have request ids, so the keys are
+        // read only as request ids.
         if self.against.checker.is_some_and(|checker| matches!(checker.name, "bank" | "unique-ids"))
         {
             if let Verdict::Violated(anomaly) = &mut judgement.verdict {
@@ -141,7 +142,8 @@ impl Check {
         })
     }
 
-    /// Returns whether only the last read must have all the elements that were added.
+    /// Returns whether this is a set checker, which requires only the history's last read to
+    /// contain every added element.
     pub fn judges_last_read(&self) -> bool {
         let names = ["set", "set-full", "broadcast", "g-set"];
         self.against.checker.is_some_and(|checker| names.contains(&checker.name))
@@ -165,9 +167,10 @@ impl Check {
     /// Returns whether the model requires that the last operation, a call of `function`, is
     /// refused.
     ///
-    /// The caller makes up a success for that operation at the end of `text`. If that is a
-    /// violation, a refusal is correct, as for a `cas` that expects a value nobody wrote. This is
-    /// `false` for a function such as `dequeue`, because its success would need a made-up result.
+    /// `text` is the history with that operation recorded as a success, although it was refused. If
+    /// the success is a violation, the refusal was correct, as for a `cas` that expects a value
+    /// nobody wrote. Always returns `false` for a function such as `dequeue`, because the caller
+    /// cannot know what a successful call would have returned.
     pub fn must_refuse(&self, function: &str, text: &str) -> bool {
         self.may_refuse(function)
             && matches!(function, "cas" | "acquire" | "release")
@@ -214,8 +217,8 @@ impl Run {
             // may do better, so this one must not make the whole test unknown.
             Verdict::Unknown(_) if vacuous => verdict = Verdict::Holds,
 
-            // The checker takes an element for lost although the queue was never seen empty. After
-            // `enqueue 1` and a drain that fails, the 1 may well be still in the queue.
+            // The checker reports an element as lost although the queue was never seen empty. After
+            // `enqueue 1` and a drain that fails, the element may still be in the queue.
             Verdict::Violated(_) if self.guess == Some(NEVER_DRAINED) && drain_failed(text) => {
                 verdict = Verdict::Holds;
                 checked = Err("the last drain failed".to_owned());
@@ -291,7 +294,7 @@ fn combine(mut objects: Judgement, ids: Judgement) -> Judgement {
         // A pass counts as checked only if both readings have checked something.
         (Verdict::Holds, Verdict::Holds) => objects.checked = ids.checked.and(objects.checked),
 
-        // The reading without a verdict may be the true one.
+        // The reading with the unknown verdict may be the correct one, so the result is unknown.
         (Verdict::Unknown(_), _) => {}
         (_, unknown @ Verdict::Unknown(_)) => objects.verdict = unknown,
 

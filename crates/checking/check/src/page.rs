@@ -12,7 +12,8 @@ use checkers::{Anomaly, Explanation, OperationText, Verdict};
 use history::clip::clip;
 use serde_json::{Value, json};
 
-/// How much of a long value is shown, such as a read of a large set. The JSON output has all of it.
+/// The number of characters shown of a long value, such as a read of a large set. The JSON output
+/// has the whole value.
 const MAX_VALUE: usize = 200;
 
 /// The version of the JSON output.

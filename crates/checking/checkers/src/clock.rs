@@ -27,8 +27,11 @@ use std::fmt::Debug;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Clock<N, S> {
+    /// The latest timestamp of each node.
     last: BTreeMap<N, S>,
+    /// The node that issued each timestamp.
     given: BTreeMap<S, N>,
+    /// The number of receive events.
     received: u64,
 }
 

@@ -120,7 +120,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
             }
         }
 
-        // The replicas agree by now, so the first stands for all.
+        // The loop above has shown that the replicas agree, so only the first needs checking.
         for (key, version) in &self.acknowledged {
             let agreed = self.stored.get(key).and_then(|stored| stored.first()?.as_ref());
             if agreed.is_none_or(|agreed| agreed < version) {

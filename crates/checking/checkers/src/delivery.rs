@@ -94,7 +94,7 @@ impl<L> Default for Message<L> {
 #[derive(Clone, Debug)]
 struct Lane<M> {
     sent: u64,
-    /// The delivered message that was sent last.
+    /// Of the messages delivered so far, the one that was sent last.
     last: Option<Delivered<M>>,
 }
 

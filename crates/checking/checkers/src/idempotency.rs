@@ -63,7 +63,7 @@ struct Key<F, R> {
     fingerprints: Vec<F>,
     attempts: u32,
     effects: u32,
-    /// The first result, and the fingerprint that got it.
+    /// The first result, and the fingerprint of the attempt that returned it.
     result: Option<(F, R)>,
     failed: bool,
 }
@@ -149,8 +149,8 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
                 if known.effects > 0 { failed_and_applied(&key) } else { Ok(()) }
             }
 
-            // The first result binds the key: each later one must have its fingerprint and its
-            // value.
+            // The first result binds the key. Every later result must be for the same fingerprint,
+            // and have the same value.
             (Answer::Done(result), Some((bound, _))) if *bound != fingerprint => {
                 let message = format!(
                     "{key:?} is bound to fingerprint {bound:?}, but a request with \

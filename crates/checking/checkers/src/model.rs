@@ -109,10 +109,13 @@ pub trait Model {
     }
 
     /// An optional polynomial-time check for special histories, such as those of a register whose
-    /// written values all differ. Return `None` to leave a history to the search. `operations`
-    /// yields one object's operations in order of invocation, without failed ones. They are built
-    /// lazily, so keep only what you need. For a long history this is first called with a short
-    /// prefix, and if that gives `None`, it is called again only after a quick search has failed.
+    /// written values all differ. Return `None` to leave a history to the search.
+    ///
+    /// `operations` yields one object's operations in order of invocation, without the failed ones.
+    /// They are built lazily, so keep only what you need.
+    ///
+    /// For a long history, this method is first called with a short prefix. If it returns `None`
+    /// for the prefix, it is called again only after a quick search has failed.
     fn decide<'a>(
         &self,
         _key: &Self::Key,

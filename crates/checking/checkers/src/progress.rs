@@ -34,7 +34,9 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Progress<W> {
+    /// The deadline of each pending wait, keyed by its class and subject.
     open: BTreeMap<(&'static str, W), Duration>,
+    /// The number of waits that have ended.
     done: u64,
 }
 

@@ -174,7 +174,8 @@ impl SearchLimit {
     }
 }
 
-/// Returns the verdict with which `checker` refuses a malformed history.
+/// Returns an `Unknown` verdict that names `checker` if the history is malformed, and otherwise
+/// `None`.
 pub(crate) fn refusal<Op, Ret>(checker: &str, history: &History<Op, Ret>) -> Option<Verdict> {
     history.validate().err().map(|malformed| Verdict::Unknown(format!("{checker}: {malformed}")))
 }

@@ -1,8 +1,8 @@
 //! Shortens a text for a report, and marks the cut with `…`. Lengths are in characters.
 //!
-//! This is here because every crate that writes a report depends on this one.
+//! This module is in `history` because every crate that writes a report depends on that crate.
 
-/// Keeps the first `kept` characters of a text. The mark comes on top of those.
+/// Keeps the first `kept` characters of a text, and appends `…` if any were removed.
 pub fn clip(text: &str, kept: usize) -> String {
     match text.char_indices().nth(kept) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -10,7 +10,7 @@ pub fn clip(text: &str, kept: usize) -> String {
     }
 }
 
-/// Shortens a text for a column, so that it has at most `width` characters with its mark.
+/// Shortens a text to at most `width` characters, including the `…`.
 pub fn fit(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();

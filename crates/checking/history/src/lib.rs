@@ -185,7 +185,8 @@ impl<Op, Ret> History<Op, Ret> {
         mut ret: impl FnMut(&Op, &Ret) -> Option<Ret2>,
     ) -> History<Op2, Ret2> {
         if let Err(malformed) = self.validate() {
-            // Renumbering would hide the defect from the checkers, so keep only the invalid event.
+            // Renumbering would hide the defect from the checkers. Return only the invalid event,
+            // as a completion without an invocation, so that the result is malformed too.
             let Event { at, op, actor, process, call, .. } = self.events[malformed.event];
             let event = Event { at, op, actor, process, call, what: What::Info };
             return History { events: vec![event] };

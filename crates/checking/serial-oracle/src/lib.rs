@@ -59,9 +59,9 @@ use std::time::Duration;
 /// A run to judge.
 #[derive(Clone, Copy)]
 pub struct Case<'a> {
-    /// Its commands.
+    /// An entry for each request and each reading of the state.
     pub log: &'a [Entry],
-    /// Whether it has the serial runs' start, and thus the same values from `setup`.
+    /// Whether the run starts like the serial runs, and so has the same values from `setup`.
     pub shares_start: bool,
     /// Whether its long waits may explain a mismatch, as [`Finding::Expired`].
     pub may_expire: bool,
@@ -72,13 +72,15 @@ pub struct Case<'a> {
 pub enum Finding {
     /// Some serial run has the case's replies and states.
     Matches,
-    /// The case matches, apart from these keys of its late reading, which time was still changing.
+    /// The case matches, except for these keys in its *late reading*, which reads the state again
+    /// minutes after a fault. Their values were still changing with time, as when a cart expires.
     Aging(String),
     /// The case differs only in these keys, which time alone changes, so it proves nothing.
     Expired(String),
     /// No serial run explains the case.
     Differs {
-        /// The report. Its signature is incomplete, because one log cannot show what the bug needs.
+        /// The report. Its signature is incomplete, because one log cannot show which faults or
+        /// overlaps the bug needs.
         anomaly: Anomaly,
         /// What is wrong.
         damage: Damage,
@@ -94,12 +96,13 @@ pub struct Oracle<'a> {
     learned: Learned,
     cache: Cache,
     initial: OnceCell<Initial>,
+    /// Whether the state changes with time alone. Computed on first use.
     state_ages: OnceCell<bool>,
 }
 
 impl<'a> Oracle<'a> {
-    /// Creates an oracle that knows what a survey has shown. Each case gets its own, so that its
-    /// verdict depends on no other case.
+    /// Creates an oracle that starts from the results of a survey. Use a new oracle for each case,
+    /// so that no verdict depends on another case.
     pub fn new(requests: &'a Requests, runs: Runs<'a>, survey: &Survey) -> Self {
         Self {
             requests,
@@ -137,8 +140,8 @@ impl<'a> Oracle<'a> {
     /// Returns the serial run that is nearest to a case, or `None` if some run matches.
     ///
     /// A difference may be in a field that is not yet known to vary, such as an order's
-    /// confirmation code. So the nearest run is repeated with other seeds. If that shows something
-    /// new, the comparison starts over, because any order may match now.
+    /// confirmation code. So the nearest run is repeated with other seeds. If that reveals more
+    /// generated words, the comparison starts over, because any order of requests may match now.
     fn confirmed_mismatch<'log>(
         &mut self,
         case: Case<'log>,

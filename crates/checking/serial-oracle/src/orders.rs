@@ -22,8 +22,9 @@ use std::collections::BTreeSet;
 
 /// Returns whether an order may leave out an entry, because the request may have had no effect.
 ///
-/// That includes a refusal: a correct server may answer 409 under contention, although no serial
-/// run does. It never includes a repeat, which must show that the system works after the faults.
+/// A refused request is optional: a correct server may answer 409 under contention, although no
+/// serial run does. A request that is repeated after the faults is never optional, because it must
+/// show that the system has recovered.
 pub(crate) fn is_optional(entry: &Entry) -> bool {
     matches!(entry.part, Part::Request(_)) && entry.reply.outcome != Outcome::Acknowledged
 }
@@ -36,7 +37,7 @@ pub(crate) fn is_open(entry: &Entry) -> bool {
 
 /// Returns whether `earlier` took effect before `later`, if it took effect at all.
 fn must_precede(earlier: &Entry, later: &Entry) -> bool {
-    // Without the test of the starts, two instantaneous commands could each precede the other.
+    // Without comparing the start times, two instantaneous commands could each precede the other.
     earlier.end <= later.start && earlier.start < later.start && !is_open(earlier)
 }
 
@@ -49,8 +50,9 @@ pub(crate) fn has_overlap(log: &[Entry]) -> bool {
 
 /// Returns the requests of which an attempt may have been rolled back.
 ///
-/// Besides those that have not succeeded, these are the ones with two copies at once. The loser of
-/// that race may get a 200 whose page says "sold out", which only its wording tells from a success.
+/// These are the requests that were not acknowledged, and those of which two copies overlap. The
+/// copy that loses such a race may get a 200 whose page says "sold out". Its status is that of a
+/// success, although its effects were rolled back.
 pub(crate) fn failed_requests(log: &[Entry]) -> BTreeSet<usize> {
     let mut failed = BTreeSet::new();
     for (index, entry) in log.iter().enumerate() {

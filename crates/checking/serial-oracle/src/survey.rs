@@ -12,7 +12,8 @@
 //! | a result depends on the seed | a random status | correct cases would fail |
 //! | the state does not settle | a slow background job | correct cases would fail |
 //!
-//! The user can accept the second and the third with `allow_unchecked`.
+//! With `allow_unchecked`, the user can accept a request that never succeeds, or a state that never
+//! changes.
 //!
 //! The survey also finds each request's *context*: an order that ends with the request, and in
 //! which it does real work. For example, `pay` needs `add` before it. The *sweep*, which puts a
@@ -33,14 +34,14 @@ use std::time::Duration;
 
 /// A state counts as settled if it is the same after this much more time.
 const EXTRA_WAIT: Duration = Duration::from_secs(30);
-/// The most paths that a pass lists for one kind of mask.
+/// The maximum number of paths that a passing test's report lists for one kind of mask.
 const MAX_PATHS: usize = 60;
 
-/// The facts about a system that its serial runs show. Requests are known by their indices.
+/// The facts about a system that its serial runs show. Requests are identified by their indices.
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
     pub(crate) learned: Learned,
-    /// The orders whose last request is worth a sweep.
+    /// The orders to sweep. Faults are injected into the last request of each.
     pub contexts: Vec<Vec<usize>>,
     /// The lines with the replies and the state, which a passing test can print.
     pub lines: Vec<String>,
@@ -48,7 +49,8 @@ pub struct Survey {
     pub masks: Vec<String>,
     /// The warnings about requests and settings that have had no effect.
     pub warnings: Vec<String>,
-    /// The entries of `mask` that leave something out in a journey's scene.
+    /// The entries of `mask` that matched something in a *scene* of a journey: the system just
+    /// before one of the script's writes.
     pub used_masks: BTreeSet<String>,
     /// The requests with `retry` whose second copy changes the state, each with its report.
     pub(crate) not_idempotent: BTreeMap<usize, Anomaly>,
@@ -66,7 +68,7 @@ impl Survey {
     /// Surveys a system. `allowed` is the test's `allow_unchecked`.
     ///
     /// # Errors
-    /// Says why the serial runs are no model, and how to change that.
+    /// If the serial runs cannot serve as a model. The verdict gives the reason and a remedy.
     pub fn of(requests: &Requests, runs: Runs<'_>, allowed: &[&str]) -> Result<Self, Verdict> {
         Oracle::new(requests, runs, &Self::default()).survey(allowed)
     }
@@ -79,7 +81,7 @@ impl Survey {
         )
     }
 
-    /// Returns its texts that quote the serial runs.
+    /// Iterates mutably over the survey's texts that may quote output of the serial runs.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let reports = self.not_idempotent.values_mut().map(|anomaly| &mut anomaly.message);
         self.lines.iter_mut().chain(&mut self.masks).chain(&mut self.warnings).chain(reports)
@@ -180,7 +182,8 @@ impl Oracle<'_> {
         let position = Position { part: Part::Request(index), ..self.state_after(&context.order) };
         let entry = (self.runs)(&position)?;
 
-        // A purchase that the bank always refuses is how a test reaches its compensation.
+        // A request that is canceled need not succeed. A test may use one on purpose to reach a
+        // saga's compensation, such as a purchase that the bank always refuses.
         if !context.is_canceled {
             let is_refused = entry.reply.outcome == Outcome::Refused;
             let may_be_saga = is_refused && self.effect_of(&context.order)?.differs();
@@ -404,8 +407,8 @@ fn refuse_unless_allowed(
     )))
 }
 
-/// Returns the order of each context. A read that runs alone is also swept after the first write,
-/// because it does other work then, such as filling a cache.
+/// Returns the orders to sweep: one for each context. A read whose context has no other request is
+/// also swept after the first write, because it may then do other work, such as filling a cache.
 fn orders_to_sweep(contexts: &[Context]) -> Vec<Vec<usize>> {
     let mut orders: Vec<_> = contexts.iter().map(|context| context.order.clone()).collect();
     let Some(first_write) = contexts.iter().find(|context| context.changes_state) else {

@@ -99,8 +99,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 
 /// Adds the debugger's commands for a case that runs on the simulated kernel.
 fn prepare_for_simulation(command: &mut Command, is_lldb: bool, stop: Option<PreemptionStop>) {
-    // That kernel catches system calls and breakpoints with these signals, so the debugger must
-    // pass them on to the program.
+    // The simulated kernel catches system calls and breakpoints with these signals, so the debugger
+    // must pass them on to the program.
     command.args(if is_lldb {
         ["-O", "process handle --stop false --notify false --pass true SIGSYS SIGILL"]
     } else {
@@ -121,16 +121,16 @@ fn prepare_for_simulation(command: &mut Command, is_lldb: bool, stop: Option<Pre
 /// Whether the debugger can stop at the preemptions that a case lists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum PreemptionStop {
-    /// It can, at a breakpoint in the kernel.
+    /// The debugger can stop, at a breakpoint in the simulated kernel.
     Possible,
-    /// It cannot, because the preempted thread is in another process.
+    /// The debugger cannot stop, because the preempted thread is in another process.
     InProgram,
-    /// It cannot, because a preemption single-steps its thread.
+    /// The debugger cannot stop, because a preemption single-steps its thread.
     Stepped,
 }
 
 impl PreemptionStop {
-    /// Reads the text of a saved case. Returns `None` if it lists no preemption.
+    /// Classifies the preemptions in the text of a saved case. Returns `None` if there are none.
     fn of(file: &str, is_program: bool) -> Option<Self> {
         let file: toml::Table = file.parse().ok()?;
         let nodes = file.get("case")?.get("nodes")?.as_array()?.iter();

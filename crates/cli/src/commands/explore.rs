@@ -157,7 +157,8 @@ fn search(
     let mut outputs = Outputs { results: &mut results, pages: pages.as_mut(), cases: Vec::new() };
     let code = Campaigns::new(arguments, engine, &stop).run(chosen, &mut outputs);
 
-    // The scenarios that an error or an interruption has cut off must not look as if they passed.
+    // Record the scenarios that an error or an interruption has left unfinished, so that the JUnit
+    // report does not look like a pass.
     for scenario in &chosen[outputs.cases.len()..] {
         let why = code.as_ref().err().map_or("interrupted".into(), |error| error.message.clone());
         outputs.cases.push(junit::Case::of_test(&scenario.name(), Err(why), Duration::ZERO));
@@ -183,7 +184,8 @@ fn search(
     Ok(code)
 }
 
-/// Tells a user who searches the whole catalog beside a `tribunal.toml` how to test that file.
+/// Suggests `tribunal test` if the user searches the whole catalog in a directory that has a
+/// `tribunal.toml`.
 fn point_to_test(arguments: &Arguments) -> Result<(), Failure> {
     let searches_catalog = cfg!(feature = "built-in") && arguments.scenarios.is_empty();
     if !searches_catalog || arguments.output.json || !Path::new(systems::FILE).is_file() {
@@ -297,7 +299,8 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
     };
 
     match arguments.focus(scenario) {
-        // A seed gives the case that it gave in the search, but any failure counts.
+        // Keep the focus, so that `--seed` generates the same case as in the search. Clear
+        // `except`, so that a failure outside the focus is reported too.
         Some(focus) if arguments.seed.is_some() => {
             Budget { except: Vec::new(), ..budget.focused(focus) }
         }

@@ -13,7 +13,8 @@ use node::MutationKind;
 use world::Faults;
 use world::parts::{KIND_TABLE, KindRow, Usage, fault_word, fault_words};
 
-/// The most planted bugs that are listed without a scenario's name. More are only counted.
+/// The maximum number of scenario-specific mutants to list if no scenario is named. Above that,
+/// only their count is printed.
 const MAX_LISTED_BUGS: usize = 10;
 
 /// Show scenarios, mutants, engines and kinds of faults

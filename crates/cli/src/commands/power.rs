@@ -63,7 +63,7 @@ struct Row {
     results: Vec<StrategyResult>,
 }
 
-/// How one strategy has done in a row.
+/// The result of one strategy in a row.
 struct StrategyResult {
     measured: Measured,
     /// Its speed-up over random search, if the two can be compared.
@@ -191,8 +191,8 @@ fn print_summaries(rows: &[Row], strategies: &[Strategy]) -> Result<(), Failure>
     Ok(())
 }
 
-/// Returns the exit code. Only the versions that should hold decide it: a mutant that is missed is
-/// a measurement, but a false alarm is an error.
+/// Returns the exit code. Only the rows that are expected to hold decide it: a missed mutant is
+/// just a measurement, but a false alarm is an error.
 fn exit_code(rows: &[Row], is_interrupted: bool) -> u8 {
     let all = rows.iter().flat_map(|row| &row.results).map(|result| &result.measured);
     let correct = Vec::from_iter(all.filter(|measured| measured.expected == Expected::Holds));
@@ -230,14 +230,16 @@ fn measure_row(
     Row { name: format!("{} + {id}", scenario.name()), about: about.to_owned(), results }
 }
 
-/// Compares the `nth` strategy with random search, if that is another of the `strategies`.
+/// Returns the speed-up of the `nth` strategy over random search. Returns `None` if it is random
+/// search itself, if `strategies` lacks random search, or if the two cannot be compared.
 fn speed_up(all: &[Measured], strategies: &[Strategy], nth: usize) -> Option<SpeedUp> {
     let random = strategies.iter().position(|strategy| *strategy == Strategy::Random)?;
     if random == nth {
         return None;
     }
 
-    // If this strategy ran the same cases as random search, any time difference is noise.
+    // If this strategy ran the same cases as random search, any time difference is noise. Compare
+    // it with itself then, which gives a speed-up of 1.
     let own = &all[nth];
     let ran_same_cases = own.found.len() == own.campaigns as usize
         && own.found.iter().all(|cases| strategies[nth].drawn_at_random(*cases) == *cases);
@@ -312,7 +314,8 @@ fn measure(
     done.chunks(campaigns as usize).map(|own| summarize(own, expected)).collect()
 }
 
-/// Combines the campaigns of one strategy. One that an interruption has skipped is `None`.
+/// Combines the campaigns of one strategy. `None` stands for a campaign that was skipped after an
+/// interruption.
 fn summarize(campaigns: &[Option<Finished>], expected: Expected) -> Measured {
     let reports = || campaigns.iter().flatten().map(|finished| &finished.report);
     let violated = reports().filter(|report| report.verdict().is_violated());

@@ -112,7 +112,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     arguments.run(arguments.shard.map_or(Part::Whole, Part::Shard))
 }
 
-/// Reports the test whose shards have these results.
+/// Merges the results of a test's shards, reports them, and returns the exit code.
 pub(super) fn merge(shards: Shards<SystemResult>, output: &Output) -> Result<u8, Failure> {
     shards.check_complete(|own| !own.is_empty())?;
     let original = Arguments::parse(&shards.arguments)
@@ -152,7 +152,8 @@ impl Arguments {
         let mut test = match systems::open(file) {
             Ok(test) => test,
             Err(failure) => {
-                // If the report cannot be written either, the file's error matters more.
+                // Ignore a failure to write the JUnit report: the error in opening the system's
+                // file matters more.
                 _ = write_junit(Err(failure.message.clone()));
                 return Err(failure);
             }
@@ -175,7 +176,7 @@ impl Arguments {
                 results.close()?;
                 Ok(code)
             }
-            // A reader of the JSON lines learns why no case ran.
+            // Write a JSON report that says why no case ran.
             Err(error @ (Error::NotStarted(_) | Error::Interrupted)) => {
                 results.write_line(&serde_json::json!({
                     "version": explorer::json::VERSION, "kind": "report", "scenario": test.name,
@@ -220,7 +221,8 @@ impl Arguments {
     fn hide_outputs(&self, test: &mut TestProgram, results: &Results, search: &Search) {
         test.outputs.extend(results.outputs(search.repros.as_deref()));
         if let Some(root) = &search.repros {
-            // The directory for cases may be the project itself, which stays visible.
+            // Hide only this test's subdirectory, because `root` may be the project itself, which
+            // must stay visible.
             test.outputs.push(explorer::repro::folder(root, &test.name, None));
         }
         if let Some(junit) = &self.junit
@@ -245,7 +247,7 @@ impl Arguments {
         words
     }
 
-    /// Returns the whole search that the flags ask for.
+    /// Converts the flags to a search of all cases. The caller narrows it for a shard.
     fn search(&self, file: &Path) -> Result<Search, Failure> {
         // The start of the commands that a report suggests.
         let mut arguments = "test".to_owned();

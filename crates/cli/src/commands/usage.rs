@@ -16,8 +16,8 @@ pub(crate) fn print(error: &Error, commands: &Command) {
         Some(message) => note!("error: {message}\n\nFor more information, try '--help'."),
         None if error.use_stderr() => note!("{}", error.render().to_string().trim_end()),
         None => {
-            // This is the help or the version, whose reader may have closed the pipe, as `head`
-            // does.
+            // Ignore errors in printing the help or the version: the reader may have closed the
+            // pipe, as `head` does.
             let _ = error.print();
         }
     }

@@ -14,10 +14,12 @@ pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
     })
 }
 
+/// Parses `--faults`, where `default` stands for a service test's default kinds.
 pub(crate) fn faults(text: &str) -> Result<Faults, String> {
     kinds(text, SERVICE_DEFAULT)
 }
 
+/// Parses `--faults`, where `default` stands for a system's default kinds.
 pub(crate) fn system_faults(text: &str) -> Result<Faults, String> {
     kinds(text, SYSTEM_DEFAULT)
 }

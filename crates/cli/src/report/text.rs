@@ -21,8 +21,9 @@ const MIN_VERDICT: usize = 8;
 const MAX_VERDICT: usize = 30;
 /// The width of the cases column, with the spaces around it.
 const CASES_WIDTH: usize = 12;
-/// The narrowest terminals that show the faults column and the cases/s column.
+/// The minimum terminal width at which the faults column is shown.
 const MIN_WIDTH_FOR_FAULTS: usize = 98;
+/// The minimum terminal width at which the cases/s column is shown.
 const MIN_WIDTH_FOR_SPEED: usize = 108;
 /// The width at which a list wraps even on a wider terminal.
 const MAX_LIST_WIDTH: usize = 100;
@@ -60,7 +61,8 @@ impl Table {
         self.line("scenario", "cases", "faults", "verdict", "cases/s")
     }
 
-    /// Formats the row of a complete campaign, which has not exercised the kinds in `missed`.
+    /// Formats the row of a complete campaign. `missed` has the kinds of faults that were allowed
+    /// but never had an effect.
     pub(crate) fn row(&self, report: &Report, missed: Faults) -> String {
         let verdict = match report.verdict() {
             explorer::Verdict::Holds => "holds".to_owned(),
@@ -155,7 +157,7 @@ fn statistics(report: &Report) -> String {
 
 /// Formats what a campaign has and has not shown. `seeds` is the planned number of cases.
 pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
-    // The digest is the only result of a single case that passes.
+    // A single passing case has no other result to show, so print its statistics and digest.
     let has_statistics = is_verbose() || report.cases == 1 && report.findings.is_empty();
     let mut text = if has_statistics { statistics(report) } else { String::new() };
     if let Some(swept) = report.swept {
@@ -200,8 +202,9 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     text
 }
 
-/// Formats the kinds of faults that a search has not tested. Nobody expects a single case to have
-/// every kind, nor a search that may have stopped at a failure.
+/// Formats the kinds of faults that a search has not tested. Returns an empty string for a single
+/// case, or for a search that may have stopped early at a failure, because neither is expected to
+/// cover every kind.
 pub(crate) fn not_exercised(report: &Report, kinds: Faults) -> String {
     if report.cases <= 1 || report.verdict().is_violated() {
         return String::new();
@@ -267,7 +270,8 @@ fn format_list(head: &str, items: &[String]) -> String {
 /// Returns the command that reproduces a failure from its seed, if it has one. `system` is its
 /// `tribunal.toml`.
 pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> Option<String> {
-    // A case does not contain its command.
+    // The saved case of a tested command does not record the command line, so no rerun command can
+    // be built from it.
     if explorer::unclaimed::is_of_command(&exhibit.scenario) {
         return None;
     }
@@ -281,12 +285,13 @@ pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> 
     Some(paste::line(words.strip_suffix(&["--engine", "service"]).unwrap_or(&words)))
 }
 
-/// Returns whether a failure's report has the command for its seed. CI discards the saved case.
+/// Returns whether a failure's report shows the command that reruns its seed. That is needed if the
+/// case was not saved, and in CI, which discards the saved file.
 fn shows_seed(saved: Option<&Path>) -> bool {
     is_verbose() || saved.is_none() || repro::in_ci()
 }
 
-/// Formats a failure: the verdict, the story, and the commands to run next.
+/// Formats a failure: the verdict, the trace, and the commands to run next.
 pub(crate) fn failure(
     exhibit: &Counterexample,
     saved: Option<&Path>,
@@ -355,7 +360,7 @@ fn describe_shrinking(exhibit: &Counterexample, saved: Option<&Path>) -> String 
     }
 }
 
-/// Formats a failure that was saved without shrinking, and omits its story.
+/// Formats a failure that was saved without shrinking, and omits its trace.
 pub(crate) fn short_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
     let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));

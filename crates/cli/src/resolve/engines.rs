@@ -220,7 +220,8 @@ fn madsim_worker(only: &[&dyn AnyScenario]) -> Result<std::path::PathBuf, Failur
 
     match rebuild::build(&program, ABOUT) {
         Ok(built) => Ok(built),
-        // This program is not in a cargo target directory, so it was installed with that worker.
+        // This program is not in a cargo target directory, so assume that the worker beside it was
+        // installed with it.
         Err(_) if installed.is_file() && process_pool::build::target_directory().is_none() => {
             Ok(installed)
         }

@@ -23,7 +23,8 @@ pub(crate) fn open(file: &Path) -> Result<TestProgram, Failure> {
         Failure::file(format!("{shown}: {error}: `tribunal init --programs` writes an example"))
     })?;
 
-    // The file's name becomes the test's, in which `::` would separate a Rust test from its file.
+    // The file's name becomes the test's name. It must not contain `::`, which marks a Rust test's
+    // name (`FILE::TEST`).
     let name = file.file_name().and_then(|name| name.to_str());
     let name = name.filter(|name| !name.contains("::") && package.to_str().is_some());
     let name = name.ok_or_else(|| {

@@ -1,4 +1,5 @@
-//! Gets an image through the user's tools, which have their credentials and caches.
+//! Fetches images with the user's docker, podman, buildah or skopeo, so that their credentials and
+//! caches are used. An *engine* is a tool that has a local store of images.
 
 use crate::config::Settings;
 use crate::digest::Digest;
@@ -32,8 +33,9 @@ pub(crate) struct Stored {
 impl Stored {
     /// Returns a value that changes with the layers and the settings.
     ///
-    /// For Docker that is a hash of both, because its id also covers attestations, which differ in
-    /// each build. For Podman it is the id, because its `Config` lacks the health check.
+    /// For Docker, this is a hash of the layers and settings, because Docker's image id also covers
+    /// attestations, which differ in each build. For Podman, it is the image id, because Podman's
+    /// `Config` lacks the health check.
     pub(crate) fn version(&self) -> String {
         if self.engine == "docker"
             && let Value::Array(layers) = &self.root["Layers"]
@@ -62,7 +64,7 @@ impl Stored {
 pub(crate) struct Tools<'a> {
     pub(crate) path: Option<&'a OsStr>,
     pub(crate) progress: &'a mut dyn FnMut(&str),
-    /// The reason for each engine that is installed and does not work.
+    /// The errors of the engines that are installed but do not work, to append to later messages.
     pub(crate) failures: String,
 }
 
@@ -73,7 +75,8 @@ impl Tools<'_> {
         command
     }
 
-    /// Finds the image in the first engine that works, and pulls it if it is absent.
+    /// Finds the image in the first engine that works, and pulls it if it is absent. Returns `None`
+    /// if no engine works.
     pub(crate) fn locate(&mut self, name: &str) -> Result<Option<Stored>> {
         for engine in ["docker", "podman"] {
             if let Ok(described) = output(self.command(engine, &["image", "inspect", name])) {
@@ -117,7 +120,8 @@ impl Tools<'_> {
         Ok(id.map(|id| Stored { id, engine: "buildah", ..Stored::default() }))
     }
 
-    /// Saves an image by its id, because its name may have moved since `locate`.
+    /// Saves an image by its id, because its name may have been given to another image since
+    /// `locate`.
     pub(crate) fn save(&mut self, name: &str, image: &Stored, file: &Path) -> Result<()> {
         (self.progress)(&format!("reading {name} from {}", image.engine));
         let mut save = match image.engine {

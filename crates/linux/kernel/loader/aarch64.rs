@@ -71,14 +71,17 @@ impl Context {
         self.vectors.as_ptr() as u64
     }
 
-    /// Corrects the pointers of a frame that has been copied. That of a system call has none,
-    /// unless the program uses SME, of which it is not told.
+    /// Does nothing. On arm64, a system call's signal frame has no pointers into itself, so a copy
+    /// needs no correction. The exception is a program that uses SME (the Scalable Matrix
+    /// Extension), which the simulation does not advertise.
     pub fn relocate(&mut self, _shift: usize) {}
 
-    /// Repairs the registers of a trapped call. The simulation must hear of every signal.
+    /// Repairs the registers of a trapped call. Always returns `true`, because on arm64 every
+    /// signal is reported to the simulation.
     ///
-    /// Linux takes a first argument such as -512 for its own code to restart a call. It then
-    /// rewinds the thread, or replaces the argument by `-EINTR`.
+    /// `x0` holds both a call's first argument and its result. Linux therefore mistakes an argument
+    /// such as -512 for its internal code to restart a call, and either rewinds the program counter
+    /// or replaces the argument with `-EINTR`. This undoes both.
     pub fn take_trap(&mut self, signal: i32, info: &[u64; 4]) -> bool {
         const SIGSYS: i32 = 31;
         const SYS_SECCOMP: i32 = 1;
@@ -112,18 +115,18 @@ pub fn prepare() {
 /// The call must be sound with these arguments.
 pub unsafe fn trap(number: usize, first: usize, second: usize) -> isize {
     let result;
-    // SAFETY: the caller vouches for it.
+    // SAFETY: the caller guarantees that the call is sound with these arguments.
     unsafe { asm!("svc 0", in("x8") number, inout("x0") first => result, in("x1") second) };
     result
 }
 
-/// Copies whole words, for which the loader has no `memcpy`.
+/// Copies `len` bytes as whole words. The loader has no `memcpy`.
 ///
 /// # Safety
 /// Both ranges must be valid and aligned, and must not overlap.
 pub unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
     for index in 0..len / size_of::<u64>() {
-        // SAFETY: the caller vouches for the ranges.
+        // SAFETY: the caller guarantees that both ranges are valid, aligned and disjoint.
         unsafe { to.cast::<u64>().add(index).write_volatile(from.cast::<u64>().add(index).read()) };
     }
 }

@@ -17,12 +17,16 @@ const TRAP: u32 = 0x0003_0000;
 /// The bits of a result that become the signal's `si_errno`.
 const DATA: u32 = 0xffff;
 
-/// The offsets in `seccomp_data`, which is read in halves of words.
+/// The offset in `seccomp_data` of the instruction pointer's low half. A filter loads 32 bits at a
+/// time.
 const ADDRESS_LOW: u32 = 8;
+/// The offset of the instruction pointer's high half.
 const ADDRESS_HIGH: u32 = 12;
+/// The offset of the first argument's low half.
 const FIRST_ARGUMENT: u32 = 16;
 
-/// A `sock_filter`. A comparison skips as many statements as its result says.
+/// A `sock_filter`: one BPF instruction. After a comparison, the filter skips `skip_if_true` or
+/// `skip_if_false` instructions.
 #[repr(C)]
 struct Statement {
     code: u16,
@@ -31,11 +35,13 @@ struct Statement {
     operand: u32,
 }
 
-/// Traps every call from outside the gate, in this thread and all its descendants.
+/// Traps every system call in this thread and its descendants, except those made from the *gate*:
+/// the loader's code between `gate_start` and `gate_end`.
 pub fn install() {
     const PR_SET_NO_NEW_PRIVS: usize = 38;
     const SET_MODE_FILTER: usize = 1;
-    /// Older kernels would otherwise slow the program down, to defend a sandbox that this is not.
+    /// Without this flag, older kernels turn on speculation mitigations that slow the program down.
+    /// The filter is not a sandbox, so it does not need them.
     const ALLOW_SPECULATION: usize = 4;
 
     let plain = |code, operand| Statement { code, skip_if_true: 0, skip_if_false: 0, operand };

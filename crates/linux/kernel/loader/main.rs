@@ -6,11 +6,12 @@
 //! storage.
 //!
 //! At startup, descriptor 1 is the memory that the loader shares with the simulation. Descriptor 0
-//! is a pipe whose other end the simulation holds.
+//! is the *lifeline*: a pipe whose other end the simulation holds. When that end closes, the real
+//! kernel kills the process.
 //!
-//! Each thread handles its traps on the signal stack of its *slot*, its mailbox in the shared
-//! memory. The *gate* is the only range of code whose system calls reach the real kernel. The
-//! loader has no `libc` crate either, so it spells out Linux's constants.
+//! Each thread has a *slot*, its mailbox in the shared memory, and handles its traps on that slot's
+//! signal stack. The *gate* is the only range of code whose system calls reach the real kernel. The
+//! loader does not use the `libc` crate, so it defines Linux's constants itself.
 
 #![no_std]
 #![no_main]
@@ -99,7 +100,8 @@ extern "C" fn start() -> ! {
             check(call!(nr::SIGACTION, signal, action.as_ptr(), 0, 8));
         }
         check(call!(nr::SIGPROCMASK, SIG_SETMASK, [0_u64].as_ptr(), 0, 8));
-        // With this, a read of the CPU's counter faults. A report names a host that lacks it.
+        // Make reads of the CPU's time stamp counter fault, so that they can be simulated. A
+        // failure is ignored here: a report says if the host lacks this feature.
         call!(nr::PRCTL, PR_SET_TSC, PR_TSC_SIGSEGV);
     }
 
@@ -145,7 +147,8 @@ fn trap_this_thread(slot: usize) {
     enable_dispatch();
 }
 
-/// Enables Syscall User Dispatch. Unlike a filter, that is not inherited.
+/// Enables Syscall User Dispatch, unless a seccomp filter is used instead. Unlike a filter, this
+/// setting is not inherited by new threads or forks.
 fn enable_dispatch() {
     const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
     if shared().uses_filter.load(Relaxed) != 0 {
@@ -157,7 +160,8 @@ fn enable_dispatch() {
     check(unsafe { call!(nr::PRCTL, PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start) });
 }
 
-/// Carries out [`FORK`]. Returns 0 in the child, and otherwise its id or the negated error.
+/// Carries out [`FORK`]. Returns 0 in the child. In the parent, returns the child's process id or a
+/// negated error number.
 fn fork() -> isize {
     const O_RDWR_NONBLOCK: usize = 0o4002;
     const O_RDONLY_NONBLOCK: usize = 0o4000;

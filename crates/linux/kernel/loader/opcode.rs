@@ -1,23 +1,26 @@
 //! Classifies the instructions of x86-64. Both the loader and the simulation compile this file.
 //!
-//! The loader has no dependencies and sees every step, so this looks only at the first bytes.
+//! This is not a full decoder. The loader has no dependencies and classifies every single-stepped
+//! instruction, so only the prefixes and the first bytes are examined.
 
 /// The kinds of instructions that matter while a thread is single-stepped.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Opcode {
-    /// It has the prefix `lock`, or exchanges a register with memory.
+    /// An instruction with the `lock` prefix, or an `xchg` with memory.
     Atomic,
-    /// It ends the stepping. `pushf` would store the trap flag, which the program could restore at
-    /// any time. `pause` belongs to a loop that waits for a lock, and would use up many steps.
+    /// An instruction before which single-stepping must end. `pushf` would store the trap flag,
+    /// which the program could restore at any time. `pause` is part of a spin loop, which would use
+    /// up many steps.
     Barrier,
-    /// It is a string instruction with the prefix `rep`, which raises a step for each round.
+    /// A string instruction with a `rep` prefix, which traps once per iteration.
     Repeated,
     /// Any other.
     Plain,
 }
 
 impl Opcode {
-    /// Classifies an instruction, and asks for no byte beyond its end.
+    /// Classifies an instruction. Never calls `byte_at` with an offset beyond the instruction's
+    /// end.
     pub fn of(byte_at: impl Fn(usize) -> u8) -> Self {
         const MAX_LENGTH: usize = 15;
         let mut repeats = false;

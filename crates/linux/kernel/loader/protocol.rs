@@ -41,9 +41,11 @@ pub const CLONE: u32 = 3;
 /// Orders the thread to exit.
 pub const EXIT: u32 = 4;
 /// Orders the thread to fork for another simulation. [`Shared::paths`] names that simulation's copy
-/// of this memory, and its lifeline. The child waits for orders in the same slot of the copy.
+/// of this memory, and its *lifeline*: the pipe whose closing kills the child. The child waits for
+/// orders in the same slot of the copy.
 pub const FORK: u32 = 5;
-/// Orders such a child to start the thread of another slot again. `words` is as for [`CLONE`].
+/// Orders a child of [`FORK`] to recreate the thread of another slot, because a fork copies only
+/// the calling thread. `words` is as for [`CLONE`].
 pub const REVIVE: u32 = 6;
 /// Orders the thread to leave its thread pointer in the first word.
 pub const TELL_THREAD_POINTER: u32 = 7;
@@ -57,14 +59,16 @@ pub struct Shared {
     pub reads: [AtomicU64; 2],
     /// The virtual time that each of those reads takes, in nanoseconds.
     pub read_time: AtomicU64,
-    /// The number of reads that need no trap. The next one calls `sched_yield` first.
+    /// The number of clock reads that a thread may make without a trap. The next read calls
+    /// `sched_yield` first.
     pub max_reads: AtomicU32,
     /// The core on which the running thread appears to run.
     pub core: AtomicU32,
-    /// How many more instructions a thread with the trap flag may run before it reports a step. It
-    /// also reports before each `Opcode` that is not plain. The loader's own code does not count.
+    /// How many more instructions a single-stepped thread may run before it reports to the
+    /// simulation. It also reports before any instruction that is not `Opcode::Plain`. The loader's
+    /// own instructions do not count.
     pub steps_left: AtomicU32,
-    /// Whether a seccomp filter traps the calls, and not Syscall User Dispatch.
+    /// Nonzero if a seccomp filter traps the calls, and zero if Syscall User Dispatch does.
     pub uses_filter: AtomicU32,
     /// The NUL-terminated paths of the files for [`MAP`] and [`FORK`].
     pub paths: [[AtomicU8; 64]; 2],
@@ -77,7 +81,7 @@ pub struct Shared {
 pub struct Slot {
     /// The side that may use the slot: [`HOST`] or [`PROGRAM`]. The other waits on it as a futex.
     pub turn: AtomicU32,
-    /// What the thread does in its next turn.
+    /// The order for the thread's next turn, such as [`RESUME`] or [`CALL`].
     pub order: AtomicU32,
     /// The order's arguments and results.
     pub words: [AtomicU64; 7],

@@ -74,7 +74,7 @@ impl Context {
         self.vectors
     }
 
-    /// Corrects the pointers of a frame that has been copied by this many bytes.
+    /// Corrects the pointers of a frame that has been copied to an address `shift` bytes higher.
     pub fn relocate(&mut self, shift: usize) {
         self.vectors = self.vectors.wrapping_add(shift as u64);
     }
@@ -90,8 +90,9 @@ impl Context {
     }
 }
 
-/// Counts a single step against `Shared::steps_left`, and returns whether the thread goes on to
-/// the instruction at `next`. Reporting each step would add two switches of process.
+/// Counts a single step against `Shared::steps_left`. Returns `true` if the thread can go on to the
+/// instruction at `next` without reporting to the simulation. Reporting every step would cost two
+/// context switches each.
 fn counts_step(next: usize) -> bool {
     const NULL_PAGE: usize = 4096;
     let Some(left) = shared().steps_left.load(Relaxed).checked_sub(1) else { return false };
@@ -117,7 +118,7 @@ pub fn prepare() {}
 /// The call must be sound with these arguments.
 pub unsafe fn trap(number: usize, first: usize, second: usize) -> isize {
     let result;
-    // SAFETY: the caller vouches for it.
+    // SAFETY: the caller guarantees that the call is sound with these arguments.
     unsafe {
         asm!("syscall", inout("rax") number => result, in("rdi") first, in("rsi") second,
             out("rcx") _, out("r11") _);
@@ -125,12 +126,12 @@ pub unsafe fn trap(number: usize, first: usize, second: usize) -> isize {
     result
 }
 
-/// Copies bytes, for which the loader has no `memcpy`.
+/// Copies `len` bytes. The loader has no `memcpy`.
 ///
 /// # Safety
 /// Both ranges must be valid, and must not overlap.
 pub unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
-    // SAFETY: the caller vouches for the ranges.
+    // SAFETY: the caller guarantees that both ranges are valid and disjoint.
     unsafe {
         asm!("rep movsb", inout("rdi") to => _, inout("rsi") from => _, inout("rcx") len => _)
     };

@@ -49,16 +49,17 @@ plain! {
 /// The number of events that a machine's contexts can ask for together: `fs.aio-max-nr`.
 pub(crate) const MAX_EVENTS: u32 = 65_536;
 
-/// The offsets of two fields of [`RingHeader`].
+/// The offset of `head` in [`RingHeader`].
 const HEAD_OFFSET: usize = 8;
+/// The offset of `tail` in [`RingHeader`].
 const TAIL_OFFSET: usize = 12;
 
-/// How far a call of `io_submit` has come.
+/// The progress of an `io_submit` call.
 #[derive(Default)]
 pub(crate) struct Submission {
     /// The number of its requests that have completed or are queued.
     pub(crate) submitted: usize,
-    /// The request that it has accepted and is carrying out.
+    /// The accepted request that the call is carrying out.
     pub(crate) current: Option<Request>,
 }
 
@@ -70,7 +71,7 @@ pub(crate) struct Request {
     /// The id of its context.
     pub(crate) context: Addr,
     pub(crate) file: FileId,
-    /// The counter that its completion increments.
+    /// The `eventfd` to increment when the request completes.
     pub(crate) eventfd: Option<FileId>,
 }
 

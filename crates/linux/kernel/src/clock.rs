@@ -23,7 +23,8 @@ impl Kernel {
         }
     }
 
-    /// Like [`read_clock`](Self::read_clock), for a program. Faults of that clock can then matter.
+    /// Like [`read_clock`](Self::read_clock), but also records that the code under test uses this
+    /// clock, so that faults of the clock can affect it.
     pub(crate) fn use_clock(&mut self, here: Id, clock: Clock) -> u64 {
         if here != Id::TEST {
             self.uses.wall |= clock == Clock::Wall;
@@ -38,7 +39,8 @@ impl Kernel {
         self.config.date.map_or(0, |date| nanos(date) - world::Clock::default().wall(0) as i64)
     }
 
-    /// Replaces a machine's clocks. Timers for a time on its wall clock follow that clock.
+    /// Replaces a machine's clocks. Timers that are set for an absolute wall-clock time are
+    /// rescheduled to match the new clock.
     pub(crate) fn set_clock(&mut self, machine: Id, mut clock: world::Clock) {
         clock.wall_offset_nanos = clock.wall_offset_nanos.saturating_add(self.date_shift());
         let old = std::mem::replace(&mut self.machines[machine.0].clock, clock);

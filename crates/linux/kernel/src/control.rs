@@ -67,7 +67,7 @@ pub fn machine(ip: Ipv4Addr, name: &str) -> Id {
     with_kernel(|kernel| kernel.add_machine(ip, name))
 }
 
-/// Replaces the network and the time of a sync that the simulation has started with.
+/// Replaces the network's settings and the duration of a disk sync.
 pub fn set_conditions(network: Network, sync: Duration) {
     with_kernel(|kernel| {
         kernel.config.network = network;
@@ -88,8 +88,9 @@ pub fn pause(machine: Id, paused: bool) {
     with_kernel(|kernel| kernel.machines[machine.0].paused = paused);
 }
 
-/// Closes or opens a machine's gate, and resumes the machine. While the gate is closed, the machine
-/// pauses as soon as one of its programs tries to reach another machine.
+/// Closes or opens a machine's *gate*, and resumes the machine. While the gate is closed, the
+/// machine pauses as soon as one of its programs tries to reach another machine. A client can thus
+/// start up without sending a request yet.
 pub fn gate(machine: Id, is_closed: bool) {
     with_kernel(|kernel| {
         let machine = &mut kernel.machines[machine.0];
@@ -108,7 +109,8 @@ pub fn reseed(seed: u64) {
     with_kernel(|kernel| kernel.config.seed = seed);
 }
 
-/// Sets a machine's clocks. Waits and timers for a time on its wall clock follow the change.
+/// Sets a machine's clocks. Waits and timers for an absolute wall-clock time are rescheduled to
+/// match the new clock.
 pub fn set_clock(machine: Id, clock: Clock) {
     with_kernel(|kernel| kernel.set_clock(machine, clock));
 }

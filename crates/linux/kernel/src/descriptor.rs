@@ -35,7 +35,8 @@ pub(crate) struct OpenFile {
     /// The epoll registrations of this file, oldest first.
     pub(crate) watchers: Vec<Watcher>,
     pub(crate) owner: Recipient,
-    /// The signal that its owner gets. Zero stands for `SIGIO` without details.
+    /// The signal that `owner` gets, as set by `F_SETSIG`. Zero stands for a plain `SIGIO`, without
+    /// the descriptor or events in its `siginfo_t`.
     pub(crate) signal: i32,
     /// The descriptor through which `O_ASYNC` was set.
     pub(crate) signalled_fd: i32,
@@ -79,7 +80,8 @@ impl Kind {
         }
     }
 
-    /// Returns the inode number of a file that has no name. Both ends of a pipe have the same.
+    /// Returns the inode number of a file that has no name. Both ends of a pipe have the same
+    /// number.
     pub(crate) fn inode_number(&self, file: FileId) -> u64 {
         const FIRST: usize = 1_000_000;
         // Pipes get the even numbers and other files the odd ones, so they never collide.
@@ -181,8 +183,8 @@ impl Descriptors {
         self.files.iter().enumerate().filter_map(|(id, file)| Some((FileId(id), file.as_ref()?)))
     }
 
-    /// Returns how many of the caller's descriptors in `lowest..limit` are free. A closure's are
-    /// counted as if they directly followed the standard streams.
+    /// Returns how many of the caller's descriptors in `lowest..limit` are free. For a closure,
+    /// `lowest` is ignored, and its open descriptors count as if they were numbered from 3 on.
     pub(crate) fn available(&mut self, here: Id, lowest: i32, limit: i32) -> usize {
         const STANDARD_STREAMS: usize = 3;
         match self.table() {
@@ -380,7 +382,8 @@ impl Kernel {
                 ..Info::default()
             },
         };
-        // The signal may end the process, so it waits until the current change is complete.
+        // The signal may end the process, so deliver it from a timer, after the current operation
+        // has finished.
         self.set_timer(self.now, Event::InputSignal(machine, owner, info.into()));
     }
 

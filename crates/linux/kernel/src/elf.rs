@@ -44,7 +44,7 @@ pub(crate) struct Loaded {
     pub(crate) headers: [usize; 3],
 }
 
-/// How an executable is loaded, and where it then is.
+/// The steps that load an executable, and the resulting addresses.
 struct Plan {
     steps: Vec<LoadStep>,
     loaded: Loaded,

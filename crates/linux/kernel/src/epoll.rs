@@ -216,8 +216,8 @@ impl Kernel {
     /// Queues the registrations of a file that are interested in one of `events`.
     pub(crate) fn notify_watchers(&mut self, file: FileId, events: Events) {
         let count = self.descriptors.file(file).map_or(0, |file| file.watchers.len());
-        // Once an `EPOLLEXCLUSIVE` registration has woken a thread, the other such ones are
-        // skipped.
+        // Once an `EPOLLEXCLUSIVE` registration has woken a thread, the remaining exclusive
+        // registrations are skipped.
         let mut has_woken_exclusive = false;
         for index in 0..count {
             let Ok(watched) = self.descriptors.file(file) else { return };

@@ -1,17 +1,19 @@
 //! Keeps the bytes of short messages, so that they can be described after the run.
 //!
-//! Describing a message costs more than delivering it, and nobody reads the trace of a passing
-//! case. Every run keeps the same bytes, so one that is shown allocates like one that is not.
+//! Formatting a message for the trace costs more than delivering it, and the trace of a passing
+//! case is rarely needed, so the formatting is deferred. The bytes are kept whether or not the
+//! trace will be shown, so that showing it does not change the run's allocations.
 
 use crate::os::lists::long_list;
 use wire::preview;
 
-/// A longer message is described at once, which then costs little next to copying it.
+/// The maximum length of a kept message. A longer message is described at once, which costs little
+/// compared with copying it.
 const MAX_LEN: usize = 512;
 /// The most bytes that one run keeps.
 const MAX_TOTAL: usize = 32 << 20;
 
-/// Stands for the bytes of a message in [`Excerpts`].
+/// A reference to the bytes of a message in [`Excerpts`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Excerpt {
     start: u32,
@@ -31,7 +33,8 @@ impl Excerpts {
         Self { bytes: is_enabled.then(long_list) }
     }
 
-    /// Keeps a message. Returns `None` if it must be described now.
+    /// Stores a message. Returns `None` if the message is too long, or the store is full or
+    /// disabled. The caller must then describe the message at once.
     pub(crate) fn keep(&mut self, message: &[u8], is_datagram: bool) -> Option<Excerpt> {
         let all = self.bytes.as_mut().filter(|all| all.len() < MAX_TOTAL)?;
         if message.len() > MAX_LEN {

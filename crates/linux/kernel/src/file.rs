@@ -32,7 +32,7 @@ pub(crate) struct File {
 /// A copy of a mapped file in real memory. Stores through the maps go to this copy, and are
 /// transferred to the file's pages later.
 struct Mirror {
-    /// What to call instead of changing the memory. See [`File::pin_mirror`].
+    /// A handler that runs instead of any change to the memory. See [`File::pin_mirror`].
     on_change: Option<fn() -> !>,
     memory: MemoryFile,
     /// Whether a shared map has been writable.
@@ -63,12 +63,12 @@ impl File {
         stored.max(reserved.next_multiple_of(PAGE))
     }
 
-    /// Returns whether a range of bytes is within the file, and has its blocks.
+    /// Returns whether a range of bytes is within the file, and has blocks allocated throughout.
     pub(crate) fn has_blocks(&self, bytes: Range<u64>) -> bool {
         if bytes.end > self.len() {
             return false;
         }
-        // What `fallocate` has reserved has blocks, even where it reads as a hole.
+        // A range that `fallocate` has reserved has blocks, even if it reads as a hole.
         let first_unreserved = bytes.start.max(self.reserved);
         let finds_hole = true;
         bytes.end <= first_unreserved || self.seek(first_unreserved, finds_hole) >= Some(bytes.end)
@@ -90,7 +90,8 @@ impl File {
 
     /// Finds the next data or hole, as `lseek` does. `offset` must be within the file.
     pub(crate) fn seek(&self, offset: u64, hole: bool) -> Option<u64> {
-        // The holes of these files are not known, so they count as having none.
+        // The holes of a host file or of a file with a writable shared map are unknown, so such a
+        // file is treated as having none.
         let dense = self.host.is_some() || self.expects_stores();
         match (hole, dense) {
             (true, true) => Some(self.len()),
@@ -194,7 +195,8 @@ impl File {
         self.mirror.as_ref().is_some_and(|mirror| mirror.writable)
     }
 
-    /// Calls `handler` before the maps of this file have to show any change.
+    /// Forbids changes to the file's mirror, if it has one. Any later attempt to change the mirror,
+    /// or to make it writable, calls `handler`, which does not return.
     pub(crate) fn pin_mirror(&mut self, handler: fn() -> !) {
         if let Some(mirror) = &mut self.mirror {
             mirror.on_change = Some(handler);

@@ -1,14 +1,15 @@
 //! Finds the lines of a history that a checker has used, and the results that it has ignored.
 //!
-//! A test needs both to notice a pass that proves little, such as one in which no write succeeds.
-//! They come from the original lines, because the parser drops some operations and expands others.
+//! A test needs both to notice a pass that proves little, such as a run in which no write succeeds.
+//! They are computed from the original lines, because the parser drops some operations and expands
+//! others.
 
 use super::UsedLine;
 use history::recorded::{Format, Kind, Misread, Recorded, read};
 use history::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a checker has made of a history's lines.
+/// The lines that a checker has used, and the functions whose results it has ignored.
 #[derive(Default)]
 pub(super) struct Usage {
     /// See [`Judgement::operations`](super::Judgement::operations).
@@ -52,9 +53,9 @@ impl Usage {
     }
 }
 
-/// Describes a line that the checker has used. `function` is the line's, in lower case.
+/// Describes a line that the checker has used. `function` is the line's `f`, in lower case.
 fn classify(line: &Recorded<'_>, function: String, result_lines: &BTreeSet<usize>) -> UsedLine {
-    // A refused `cas` is an observation, but does not show that one can succeed.
+    // A refused `cas` observes the state, but does not show that a `cas` can succeed.
     let result = line.value.pair().map_or(&line.value, |(_, result)| result);
     let is_refused = function == "cas" && *result == Value::Bool(false);
     let is_success = result_lines.contains(&line.line) && !is_refused;

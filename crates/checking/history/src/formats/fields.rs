@@ -84,8 +84,8 @@ fn is_time_of(name: &str, events: &str) -> bool {
 
 /// Returns whether a name stands for a time, without saying of which event.
 ///
-/// Such a field is never used as a time. It only causes a line without a known time to be refused,
-/// because the order of the lines may then not be that of the events.
+/// Such a field is never used as an event's time. Its only effect is that a line which has no
+/// recognized time is refused, because the lines may then not be in the order of the events.
 fn is_other_time(name: &str) -> bool {
     // Databases name a timestamp by a past participle and `at`, as in `created_at` or `loggedAt`.
     // The ending `at` alone would also match `format` and `seat`.

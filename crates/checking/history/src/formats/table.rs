@@ -1,6 +1,6 @@
 //! Reads histories from tables such as CSV files. A header names the columns `process`, `type`,
 //! `f`, `value` and `time`, and each row is one invocation or completion. Cells are separated by
-//! commas, semicolons or tabs.
+//! commas, semicolons, tabs or `|`.
 //!
 //! ```text
 //! process,type,f,value,time
@@ -48,6 +48,7 @@ fn reader(text: &str, separator: u8) -> Reader<&[u8]> {
     builder.delimiter(separator).flexible(true).has_headers(false).from_reader(text.as_bytes())
 }
 
+/// Trims whitespace, quotes, `:`, `#` and a byte order mark from a cell.
 fn name(cell: &str) -> &str {
     cell.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | ':' | '#' | '\u{feff}'))
 }
@@ -61,7 +62,8 @@ fn columns(line: &str, separator: u8) -> Option<Vec<Column<'_>>> {
     let column = |cell| {
         let name = name(cell);
         let meaning = Role::of(name);
-        // Borrow the name from the text, so that rows need not copy it.
+        // Borrow the name from the text, so that rows need not copy it. If unquoting has changed
+        // the name, the text does not contain it, and `?` is used as a placeholder.
         let name = line.find(name).map_or("?", |at| &line[at..at + name.len()]);
         Column { name, role: meaning.role, standard: meaning.is_standard }
     };

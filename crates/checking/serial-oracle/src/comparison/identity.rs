@@ -1,17 +1,26 @@
 //! Checks that renumbered and generated ids still identify the same things as in the serial run.
 //!
-//! - **Ids do not merge.** A column has at least as many different ids as in the serial run, or
-//!   else two guests have got one room.
+//! - **Ids do not merge.** A column must have at least as many distinct ids as in the serial run.
+//!   For example, rooms 1 and 2 must not become 1 and 1, which gives two guests one room.
 //! - **References stay intact.** If a reply or a row has the id of some row in the serial run, it
-//!   has that row's id in the case too. Otherwise a caller has been given someone else's order.
+//!   must have that row's id in the case too. Otherwise a caller may have been given someone else's
+//!   order.
 //!
-//! Equal UUIDs always mean the same thing. Equal numbers often do not, because each sequence starts
-//! at 1. So a number may refer to any row that has it, and one of those must fit.
+//! Equal UUIDs always identify the same thing. Equal numbers often do not, because each sequence
+//! starts at 1. A number may therefore refer to any row that has that id, and the reference is
+//! intact if it matches at least one of those rows in the case.
 //!
-//! A *result* is a reply or a reading of the state, and its *model* is the same result in the
-//! serial run. An id is *own* if it numbers its row, as `id` does and `owner_id` does not. It is
-//! *old* if the state had it before any request. A *token* is a long opaque value, such as a Nano
-//! ID. The *targets* of an id are the ids of the rows to which it may refer.
+//! Terms:
+//!
+//! - A *case* is the run being judged. A *serial run* makes one request at a time, without faults.
+//! - A *result* is a reply or a reading of the state. Its *model* is the corresponding result in
+//!   the serial run.
+//! - An id is *own* if it identifies the row that contains it, as `id` does and `owner_id` does
+//!   not. It is *old* if the state had it before any request, and *new* otherwise.
+//! - A *token* is a long opaque value, such as a Nano ID.
+//! - The *targets* of an id are the ids of the rows to which it may refer.
+//! - A *place* is one field in a group of rows that differ only in ids and generated words. The
+//!   alignment pairs such rows arbitrarily, so the ids in one place are interchangeable.
 
 use super::renumbering::{Trend, field_of, number_in, value_of};
 use super::{Comparison, Effort};
@@ -26,18 +35,19 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// An id in more places, such as a tenant's in each row, would take quadratic time to follow.
+/// The maximum number of places in which an id is a target, and of values that a place pools.
+/// Without a limit, an id that is in every row, such as a tenant's, would take quadratic time.
 const MAX_PLACES: usize = 64;
 /// The shortest opaque value that counts as a reference.
 const MIN_TOKEN_LEN: usize = 8;
-/// The shortest token that must not repeat. A shorter one may well name a process, which serves
-/// many requests.
+/// The minimum length of a token that must not repeat. A shorter token may name a process, and then
+/// legitimately appears in many requests.
 const MIN_RANDOM_LEN: usize = 16;
 
-/// The longest id that is likely to equal another by chance, if both are drawn at random.
+/// The maximum length at which two randomly generated ids are likely to be equal by chance.
 const MAX_SHORT_ID_LEN: usize = 3;
 
-/// An id or a number in the model, with the word that stands for it in the case.
+/// An id or a number in the model, paired with the corresponding word in the case.
 pub(super) struct Occurrence<'a> {
     pub(super) comparison: &'a Comparison,
     /// The index of `comparison` among the run's results.
@@ -52,14 +62,14 @@ pub(super) struct Occurrence<'a> {
     pub(super) word: &'a Word,
     /// See [`field_of`].
     pub(super) field: u64,
-    /// Whether its column has had it from the start.
+    /// Whether the id was in its column before any request.
     is_old: bool,
-    /// Whether it is too long to equal another by chance.
+    /// Whether the id is too long to equal another id by chance.
     is_unique: bool,
-    /// Whether it also differs from all others that are generated in the same second.
+    /// Whether the id is a UUID or a long random token, which should differ even from ids generated
+    /// in the same second.
     is_random: bool,
-    /// Identifies its field in all rows that differ only in ids and generated words. Such rows are
-    /// paired arbitrarily, so any of their ids may stand for this one.
+    /// A hash that identifies the id's place, as defined in the module doc.
     place: u64,
 }
 
@@ -67,9 +77,10 @@ pub(super) struct Occurrence<'a> {
 #[derive(Default)]
 pub(super) struct Identities<'a> {
     all: Vec<Occurrence<'a>>,
-    /// The index of each single word's occurrence, by its result's address and its index there.
+    /// The index in `all` of each one-word occurrence, keyed by the address of its result and the
+    /// index of its word in the model.
     by_word: FxHashMap<(*const Comparison, usize), usize>,
-    /// By a value of the model, the index of an id with that value in each place.
+    /// For each value in the model, and each place that has it, the index in `all` of one such id.
     by_value: FxHashMap<u64, BTreeMap<u64, usize>>,
     /// The values that the model has in each place.
     model_values: FxHashMap<u64, BTreeSet<u64>>,
@@ -85,11 +96,12 @@ struct ActualValue {
     is_old: bool,
 }
 
-/// An id that no longer identifies what it did.
+/// An id that identifies something else in the case than in the model.
 pub(super) struct Broken {
     pub(super) result: usize,
     pub(super) change: Change,
-    /// Whether it repeats another. Otherwise it names the wrong row.
+    /// Whether the id equals another id from which it should differ. If `false`, the id refers to
+    /// the wrong row.
     pub(super) has_merged: bool,
 }
 
@@ -115,8 +127,11 @@ impl Oracle<'_> {
         Ok(identities)
     }
 
-    /// Returns the ids that have merged, or else those that refer to the wrong row, in the results
-    /// that `is_right` accepts. In a result with another mistake, the ids may be paired wrongly.
+    /// Returns the ids that have merged. If there are none, returns the ids that refer to the wrong
+    /// row.
+    ///
+    /// Only the results that `is_right` accepts are examined. In a result with another mismatch,
+    /// the alignment may have paired the ids wrongly.
     pub(super) fn broken_identities(
         &self,
         identities: &Identities<'_>,
@@ -156,7 +171,8 @@ impl Oracle<'_> {
     }
 
     /// Returns whether a token also repeats in a serial run that makes its requests twice, without
-    /// pauses. It then depends on the time, like an ETag that hashes a row with its date.
+    /// pauses. Such a token depends on the time, like an ETag that hashes a row with its date, so a
+    /// repeat in the case is not an error. A quick comparison assumes that it does repeat.
     fn may_repeat(&self, id: &Occurrence<'_>, effort: Effort) -> Result<bool, Verdict> {
         if !id.is_random || id.word.form == Form::Uuid || id.word.id.is_some() {
             return Ok(false);
@@ -186,8 +202,11 @@ impl Oracle<'_> {
         Ok(count_repeats(&usual.with_wait(Some(Duration::ZERO)))? > count_repeats(&usual)?)
     }
 
-    /// Returns whether an id refers to a new row in the model, and not to that row in the case.
-    /// `is_followed` says that another id with its key and its value has changed.
+    /// Returns whether an id refers to a new row in the model, but not to that row in the case.
+    ///
+    /// For example, the case creates order 2 where the model creates order 1, but its reply still
+    /// has `"id": 1`. `is_followed` is `true` if another reference with the same key and the same
+    /// value in the model has changed in the case, which suggests that the row was renumbered.
     fn dangles(
         &self,
         identities: &Identities<'_>,
@@ -196,8 +215,9 @@ impl Oracle<'_> {
         is_followed: bool,
         effort: Effort,
     ) -> Result<bool, Verdict> {
-        // Only new rows can be renumbered. The reference is intact if some target has its value in
-        // the case too. An old row is no such target if equal references have followed a new one.
+        // Only new rows can be renumbered. The reference is intact if, in the case, some target has
+        // the same value as the reference. An old row does not count if `is_followed`: the equal
+        // references have then changed with a new row, so this one should have changed too.
         let has_new_target =
             targets.iter().any(|target| target.model == id.model && !target.is_old);
         let fits = |target: &&Occurrence<'_>| {
@@ -208,13 +228,16 @@ impl Oracle<'_> {
         }
 
         if id.is_unique {
-            // A name from the start may be that of a process, which changes at each restart.
+            // A unique value that the initial state already had may name a process. Such a name
+            // changes at each restart, so it is not treated as a reference.
             let words = id.comparison.model.output.words_of(&id.pair.model);
             let initial = self.initial()?;
             return Ok(!words.iter().any(|word| initial.has_name(word)));
         }
 
-        // A number that has stayed as it was may refer to a table that the state does not show.
+        // An unchanged number may refer to a table that the state does not show, so it dangles only
+        // with further evidence: equal references have changed, it is the reply's own id or only
+        // number, or it is new and its field advances like a sequence.
         let stands_for_reply = !id.is_in_state() && (id.is_own() || id.is_only_number());
         Ok(id.differs()
             || is_followed
@@ -275,8 +298,8 @@ impl Oracle<'_> {
         Ok(occurrences)
     }
 
-    /// Returns the model's ids, UUIDs and tokens, and the numbers in its changed fields, each with
-    /// its counterpart.
+    /// Returns the model's ids, UUIDs and tokens, and the numbers in its changed fields, each
+    /// paired with the corresponding words of the case.
     fn id_pairs(&self, comparison: &Comparison, changed_slots: &BTreeSet<u64>) -> Vec<Change> {
         let Comparison { model, actual, alignment, .. } = comparison;
         let mut pairs = alignment.tokens.clone();
@@ -329,7 +352,8 @@ impl<'a> Identities<'a> {
         self.all.push(id);
     }
 
-    /// Returns the occurrence that a change replaces, if its letters stay: `INV2` and `INV34`.
+    /// Returns the occurrence that a one-word change replaces. Unless it is an own id, only its
+    /// trailing digits may differ, as between `INV2` and `INV34`.
     pub(super) fn number_at(
         &self,
         result: &Comparison,
@@ -343,8 +367,8 @@ impl<'a> Identities<'a> {
         (model == actual || number.is_own()).then_some(number)
     }
 
-    /// Returns the targets of `id` in the model. References in equal rows are paired arbitrarily
-    /// too, so they pool their targets.
+    /// Returns the targets of `id` in the model. The references in one place are interchangeable,
+    /// so this includes the targets of the other references in `id`'s place.
     fn targets(&self, id: &Occurrence<'_>) -> Vec<&Occurrence<'a>> {
         let pooled = Some(&self.model_values[&id.place]).filter(|all| all.len() <= MAX_PLACES);
         let values = pooled.into_iter().flatten().filter(|value| **value != id.model);
@@ -354,22 +378,23 @@ impl<'a> Identities<'a> {
         others.map(|index| &self.all[*index]).filter(|other| id.may_refer_to(other)).collect()
     }
 
-    /// Returns whether the case has `value` where the model has `id`, or in an equal row.
+    /// Returns whether the case has `value` in `id`'s place. Old and new ids are kept apart.
     fn case_has(&self, id: &Occurrence<'_>, value: u64) -> bool {
         self.actual_values.contains(&ActualValue { value, place: id.place, is_old: id.is_old })
     }
 
-    /// Returns the ids of the new rows that have a number's value in the model and in the case.
+    /// Returns the new rows' ids that equal `number` both in the model and in the case.
     pub(super) fn rows_followed_by(&self, number: &Occurrence<'_>) -> Vec<&Occurrence<'a>> {
         let mut rows = self.targets(number);
         rows.retain(|row| !row.is_old && self.case_has(row, number.actual));
         rows
     }
 
-    /// Returns whether all new ids with these labels that equal `id` in the model do so in the
-    /// case.
+    /// Returns whether `id` is renumbered consistently: every new id that has one of these labels,
+    /// and equals `id` in the model, also equals `id` in the case.
     ///
-    /// One of them must be in the state, because a reply alone may name a row that does not exist.
+    /// At least one such id must be in the state, because a reply alone may name a row that does
+    /// not exist.
     pub(super) fn is_renamed_alike(&self, id: &Occurrence<'_>, labels: &BTreeSet<u64>) -> bool {
         let places = self.by_value.get(&id.model).into_iter().flat_map(BTreeMap::values);
         let mut namesakes = Vec::from_iter(places.map(|index| &self.all[*index]));
@@ -377,7 +402,8 @@ impl<'a> Identities<'a> {
             !other.is_old && other.word.id.as_ref().is_some_and(|id| labels.contains(&id.label()))
         });
 
-        // Either of the two may be in one of several equal rows, which are paired arbitrarily.
+        // Either id may be in one of several equal rows, which are paired arbitrarily, so check in
+        // both directions.
         let agrees = |other: &&Occurrence<'_>| {
             self.case_has(other, id.actual) || self.case_has(id, other.actual)
         };
@@ -399,7 +425,8 @@ fn is_token(output: &Output, span: &Span) -> bool {
     let has_known_part =
         output.words_of(span).iter().any(|word| matches!(word.form, Form::Uuid | Form::Time));
 
-    // A name such as `warehouse-north-1` may be drawn from only a few.
+    // Require many digits or capitals, or a key such as `id`. A readable name such as
+    // `warehouse-north-1` may come from a small set, and so repeat by chance.
     let is_mixed =
         text.bytes().filter(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase()).count()
             > text.len() / 4;
@@ -412,8 +439,8 @@ fn is_token(output: &Output, span: &Span) -> bool {
         && !text.trim_end_matches('=').contains('=')
 }
 
-/// Returns whether a word is one of several that make up a generated value, as in Base64. Each run
-/// divides such a value differently, so its parts do not correspond.
+/// Returns whether a word is one of several that make up a generated value, as in Base64. Random
+/// punctuation splits such a value at different points in each run, so its parts do not correspond.
 fn is_part_of_token(comparison: &Comparison, index: usize) -> bool {
     let words = &comparison.model.output.words;
     let is_dash = |index: usize| words.get(index).is_some_and(|word| word.form == Form::Joiner);
@@ -433,7 +460,7 @@ impl Occurrence<'_> {
         self.model != self.actual
     }
 
-    /// Returns whether it is written like an id or is unique, unlike a plain number such as a
+    /// Returns whether this is written like an id or is unique, unlike a plain number such as a
     /// count.
     fn is_identifier(&self) -> bool {
         self.word.id.is_some() || self.is_unique
@@ -459,8 +486,8 @@ impl Occurrence<'_> {
         self.word.id.as_ref()?.name
     }
 
-    /// Identifies the ids with which this one must not merge: those of its column in one reading of
-    /// the state, or in all replies.
+    /// Returns a hash that groups the ids which must stay distinct: those of one column in one
+    /// reading of the state, or those of one column across all replies.
     fn column(&self) -> u64 {
         let reading = self.is_in_state().then_some(self.result);
         match self.name() {
@@ -483,8 +510,9 @@ impl Occurrence<'_> {
             (true, true) => self.result == target.result && !self.is_own() && is_row,
             // The state never refers to a reply.
             (true, false) => false,
-            // A reply refers only to a state that includes its request. The initial state is read
-            // in a run of its own, which draws the same tokens as a first reply.
+            // A reply can refer only to a state that was read after its request. This excludes the
+            // initial state, which is read in a separate run and so may contain the same random
+            // tokens as the first reply.
             (false, true) => own.request_count <= other.request_count && (is_row || self.is_unique),
             // A plain number may repeat an id of the same reply.
             (false, false) if self.result == target.result => !self.is_identifier(),
@@ -508,7 +536,7 @@ fn find_merged<'o, 'a>(occurrences: &[&'o Occurrence<'a>]) -> Vec<&'o Occurrence
 
     let mut merged = Vec::new();
     for column in columns.into_values() {
-        // For each value of the case, the model's values that it stands for.
+        // For each value in the case, the values that the model has at the same positions.
         let mut meanings = FxHashMap::<u64, BTreeSet<u64>>::default();
         for id in &column {
             meanings.entry(id.actual).or_default().insert(id.model);

@@ -1,15 +1,19 @@
 //! Decides whether the results of a case equal those of one serial run.
 //!
-//! The rule: **what all serial runs agree on is compared, whatever it looks like.** Each result is
-//! aligned with its *model*, the result at the same position of the serial run. Every word that
-//! differs then needs one of two excuses:
+//! A *case* is the run being judged, and a *serial run* makes one request at a time, without
+//! faults. A *result* is a reply or a reading of the state.
 //!
-//! - It is *generated*: that very word also differs between variants of the serial run, as a token
-//!   or a timestamp does. See [`generated`].
-//! - It is the number of a row that the case has created, or follows that. See [`renumbering`].
+//! The rule is that **any value on which all serial runs agree is compared, even if it looks
+//! random.** Each result is aligned with its *model*, the result at the same position of the serial
+//! run. Each difference is a *change*. A change is wrong unless it has one of two *excuses*:
 //!
-//! Neither excuses a word that a request should have replaced, or lets two ids merge
-//! ([`identity`]). A missing or extra row has no excuse at all.
+//! - The word is *generated*, like a token or a timestamp: it also differs between *variants* of
+//!   the serial run, which have other seeds and start times. See [`generated`].
+//! - The word is *renumbered*: it is the id of a row that the case has created, or a reference to
+//!   such a row. See [`renumbering`].
+//!
+//! Neither excuse covers a stale word that a request should have replaced, or two distinct ids that
+//! have become equal ([`identity`]). A missing or extra row is always wrong.
 
 mod generated;
 mod identity;
@@ -39,14 +43,15 @@ pub(crate) struct Comparison {
     pub(crate) alignment: Rc<Alignment>,
     /// The changes without an excuse, once they have been verified.
     pub(crate) wrong: Vec<Change>,
-    /// Whether an id is wrong only in its relation to another.
+    /// Whether an id has merged with another or refers to the wrong row, although each change has
+    /// an excuse by itself.
     pub(crate) breaks_identity: bool,
     /// Whether two different ids of the model are equal here, which no setting should accept.
     pub(crate) has_merged_ids: bool,
-    // Each of the remaining fields may cost a run, so they are filled on demand.
+    // Computing any of the remaining fields may need another serial run, so they are filled lazily.
     /// The model in each variant of its serial run.
     variants: [OnceCell<Other>; VARIANTS.len()],
-    /// The state after each smaller number of requests.
+    /// The serial run's earlier states, indexed by the number of requests made.
     earlier_states: Vec<OnceCell<Other>>,
     /// For each of those states, the hashes of its words in a second reading.
     lasting_words: Vec<OnceCell<BTreeSet<u64>>>,
@@ -63,7 +68,7 @@ struct Other {
 /// The facts about a run that decide which excuses it gets.
 #[derive(Default)]
 pub(crate) struct Circumstances {
-    /// Whether it has the serial runs' start, and thus the same values from `setup`.
+    /// Whether the run starts like the serial runs, and so has the same values from `setup`.
     pub(crate) shares_start: bool,
     /// Whether two of its requests may have run at once.
     pub(crate) has_overlap: bool,
@@ -76,8 +81,8 @@ pub(crate) struct Circumstances {
 /// Whether a comparison may make further serial runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effort {
-    /// Makes no further runs, and assumes that they would excuse each change that they can. That is
-    /// enough to rule out an order, but not to accept one.
+    /// Makes no further runs, and assumes every excuse that such runs might confirm. This is enough
+    /// to rule out an order of requests, but not to accept one.
     Quick,
     /// Makes the runs that show whether each excuse applies.
     Full,
@@ -138,8 +143,8 @@ impl Oracle<'_> {
         })
     }
 
-    /// Returns whether a result is wrong whatever the other results are. That rules out most orders
-    /// before their later requests have to run.
+    /// Returns whether a result is wrong regardless of the other results. This rules out most
+    /// orders of requests without running their later requests.
     pub(crate) fn is_hopeless(&self, comparison: &Comparison, case: &Circumstances) -> bool {
         !comparison.alignment.changes.iter().all(|change| {
             is_excusable(comparison, change)
@@ -217,10 +222,11 @@ impl Oracle<'_> {
         Ok(is_generated || self.is_renumbered(identities, comparison, change, case, effort)?)
     }
 
-    /// Returns the number of requests after which the serial run still had the actual words here.
+    /// Looks for the case's words in the serial run's earlier states, at the position of a change.
+    /// Returns the number of requests before the first state that has them.
     ///
-    /// Such a *stale* value means that a later request's write is lost. It must not pass for a new
-    /// one, as an old key would after its rotation.
+    /// Such a value is *stale*: a later request's write was lost. For example, an API key that
+    /// keeps its old value after a rotation must not be excused as a newly generated key.
     fn stale_since(
         &self,
         comparison: &Comparison,
@@ -235,8 +241,9 @@ impl Oracle<'_> {
         Ok(None)
     }
 
-    /// Returns what an earlier state of the serial run had in place of a change's words, unless it
-    /// had the same words, or lacked their row.
+    /// Returns the text that the serial run's state had in place of a change's words after
+    /// `request_count` requests. Returns `None` if that state had the same words or lacked their
+    /// row, or if the result is a reply.
     fn earlier_text<'c>(
         &self,
         comparison: &'c Comparison,
@@ -255,8 +262,8 @@ impl Oracle<'_> {
         Ok(earlier.text_instead_of(change))
     }
 
-    /// Returns whether a word of an earlier state is gone when the state is just read again, as a
-    /// CSRF token is. It was then never stored, and cannot be stale.
+    /// Returns whether a word of an earlier state disappears when that state is read a second time,
+    /// as a CSRF token does. Such a word was never stored, so it cannot be stale.
     fn is_volatile(
         &self,
         comparison: &Comparison,
@@ -271,7 +278,7 @@ impl Oracle<'_> {
         Ok(cell.get().is_some_and(|lasting| !lasting.contains(&word.hash)))
     }
 
-    /// Reads the state after an order for a second time, and returns the hashes of its words.
+    /// Reads the state after these requests a second time, and returns the hashes of its words.
     fn lasting_words(&self, order: &[usize]) -> Result<BTreeSet<u64>, Verdict> {
         let again = self.state_after(order).later(self.requests.wait + Duration::from_secs(1));
         Ok(self.reading_at(&again)?.output.words.iter().map(|word| word.hash).collect())
@@ -295,7 +302,8 @@ impl Oracle<'_> {
 }
 
 impl Other {
-    /// Returns this result's text, if it differs from the model in just the words of a change.
+    /// Returns this result's text in place of a change's words, if this result also differs from
+    /// the model in exactly that range of words.
     fn text_instead_of(&self, change: &Change) -> Option<&str> {
         let own = self.alignment.change_at(change.model.words.start)?;
         (own.model.words == change.model.words).then(|| self.reading.output.text_of(&own.actual))

@@ -1,16 +1,18 @@
-//! Decides whether a number that differs from the model is that of a new row, or refers to one.
+//! Decides whether a number that differs from the model is a new row's id, or a reference to one.
 //!
-//! A failed request can use up a number of a sequence, and concurrent requests can draw theirs in
-//! either order. Serial runs show neither. So **a row that the case has created may have another
-//! number, and any other number may differ only as such a row's does.**
+//! A failed request can use up a number of a sequence, and concurrent requests can take their
+//! numbers in either order. Neither happens in a serial run. So **a row that the case has created
+//! may have a different id, and any other number may differ only by following such an id.** For
+//! example, if order 1 becomes order 2, an item's `order_id` may change from 1 to 2 as well.
 //!
-//! A key such as `owner_id` does not say whether it numbers its row, or which table it refers to.
-//! The evidence for that is the field's [`Trend`], in a serial run that makes each request twice:
-//! a second task gets a new `task_id`, but the same `owner_id`.
+//! A key such as `owner_id` does not say whether it identifies its own row, or which table it
+//! refers to. The oracle infers that from the field's [`Trend`] in a serial run that makes each
+//! request twice: a second task gets a new `task_id`, but the same `owner_id`.
 //!
-//! A request that works only once, such as the purchase of the last lamp, shows no trend. The
-//! evidence is then a *draw*: its serial run adds an id to the state, and names it in the reply.
-//! That only excuses a gap which a failed attempt of this request can have left.
+//! A request that succeeds only once, such as the purchase of the last item in stock, shows no
+//! trend. The oracle then checks whether the request *draws* an id: in its serial run, it adds the
+//! id to the state and returns it in the reply. A draw excuses only a higher id, and only if an
+//! attempt of that request may have failed and used up numbers.
 //!
 //! The [parent module](super) defines *model*, and [`identity`](super::identity) *own* and *old*.
 
@@ -27,22 +29,23 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The ids that exist before any request.
 #[derive(Default)]
 pub(crate) struct Initial {
-    /// The values of each column of ids.
+    /// The initial ids in each column.
     ids: BTreeMap<u64, BTreeSet<u64>>,
-    /// Those columns that number their own rows.
+    /// The columns of `ids` that identify their own rows.
     own_columns: BTreeSet<u64>,
     /// The hashes of the stored UUIDs, codes and tokens.
     names: BTreeSet<u64>,
 }
 
-/// What a second copy of each request does to a field.
+/// How a field changes when a serial run makes each request twice.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trend {
-    /// It gets a new value, as from a sequence.
+    /// The field gets a new value, as from a sequence.
     Advances,
-    /// It gets more rows, but no new value. So it refers to rows that were there before.
+    /// The field appears in more rows, but gets no new value. So it refers to existing rows.
     Repeats,
-    /// Nothing, as when the requests are idempotent. That is no evidence either way.
+    /// The field gets neither new values nor more rows, as when the requests are idempotent. This
+    /// is no evidence either way.
     Stays,
 }
 
@@ -131,9 +134,10 @@ impl Oracle<'_> {
 
     /// Returns whether an id is higher because a failed attempt has used up numbers.
     ///
-    /// For example, `buy` is rolled back, and its repeat gets `/orders/2` in its reply and in the
-    /// state. The gap has no limit, because PostgreSQL skips up to 32 numbers after a crash. Plain
-    /// numbers do not follow such an id: `2 items` for `1 items` may be a duplicated effect.
+    /// For example, the first attempt of `buy` is rolled back, so its retry creates `/orders/2`
+    /// where the model has `/orders/1`. The gap may have any size, because PostgreSQL skips up to
+    /// 32 numbers after a crash. This excuse does not extend to plain numbers: `2 items` instead of
+    /// `1 items` may be a duplicated effect.
     fn follows_failed_draw(
         &self,
         identities: &Identities<'_>,
@@ -175,7 +179,7 @@ impl Oracle<'_> {
         let mut added = numbers_of(&after);
         added.retain(|new| !new.has_own_id && !old.contains(&(new.id.column, new.value)));
 
-        // Of those, keep the ones that its reply names too.
+        // Keep the added ids that the request's reply also contains.
         let named = numbers_of(&reply);
         let mut labels = BTreeSet::new();
         for value in BTreeSet::from_iter(named.iter().map(|number| number.value)) {
@@ -193,12 +197,14 @@ impl Oracle<'_> {
         if self.replaces_number(id)? {
             return Ok(false);
         }
-        // An `id` in the state numbers its row, unless further rows repeat its value.
+        // An `id` in the state identifies its own row, unless repeating the requests adds rows with
+        // the same value.
         if id.is_row_number() {
             return Ok(!self.shows(id, Trend::Repeats, effort)?);
         }
 
-        // A reply may have an old row's number, such as that of the room that a guest has got.
+        // An `id` in a reply may belong to an old row, such as the room that a guest was given. It
+        // is accepted at once only if no old row has that number.
         let initial = self.initial()?;
         if id.is_own() && !initial.has_rows(&[id.model]) {
             return Ok(true);
@@ -207,7 +213,8 @@ impl Oracle<'_> {
             && (effort == Effort::Quick || self.shows(id, Trend::Advances, effort)?))
     }
 
-    /// Returns whether a number differs just as a new row's does, and that is no coincidence.
+    /// Returns whether a number changes exactly as a new row's id does, and is likely to refer to
+    /// that row rather than equal its id by chance.
     fn follows_new_row(
         &self,
         identities: &Identities<'_>,
@@ -215,7 +222,8 @@ impl Oracle<'_> {
         effort: Effort,
     ) -> Result<bool, Verdict> {
         let is_id = number.word.id.is_some();
-        // In `2 orders`, the 2 has replaced a 1. An id may replace another, as in `last_order_id`.
+        // A plain number that replaces an earlier one is a count, as when `1 orders` becomes
+        // `2 orders`. An id may replace another and still be a reference, as in `last_order_id`.
         if !is_id && self.replaces_number(number)? {
             return Ok(false);
         }
@@ -228,8 +236,10 @@ impl Oracle<'_> {
                 return Ok(true);
             }
 
-            // A quantity often equals an id by chance, so a plain field needs evidence. So does a
-            // reference if two rows have only swapped their numbers, which any order may show.
+            // Guess from the number's form whether it is a reference. A quantity often equals an id
+            // by chance, so a bare integer field is not assumed to be one. Nor is an id in the
+            // state if the rows have only swapped their numbers, because a different order of
+            // requests can also produce such a swap.
             let is_in_text = !number.word.is_whole_value || number.word.form != Form::Integer;
             let is_likely = if number.is_in_state() {
                 is_in_text || (is_id && identities.has_gap(row))
@@ -254,7 +264,8 @@ impl Oracle<'_> {
     fn replaces_number(&self, number: &Occurrence<'_>) -> Result<bool, Verdict> {
         for request_count in 0..number.comparison.position.request_count {
             let earlier = self.earlier_text(number.comparison, &number.pair, request_count)?;
-            // Equal rows are paired arbitrarily, so a row's own number can seem to replace another.
+            // Equal rows are paired arbitrarily, so a row's own id can appear to replace another.
+            // An own id therefore counts only if it is stale: the case still has the earlier value.
             let is_stale = earlier.is_some_and(|text| value_of(text) == number.actual);
             let had_number = earlier.is_some_and(|text| number_in(text).is_some());
             if is_stale || (had_number && !number.is_own()) {
@@ -264,7 +275,8 @@ impl Oracle<'_> {
         Ok(false)
     }
 
-    /// Returns whether a field is known to have this trend. A quick comparison knows none.
+    /// Returns whether a field is known to have this trend. Always returns `false` with
+    /// [`Effort::Quick`], because finding a trend needs another serial run.
     pub(super) fn shows(
         &self,
         number: &Occurrence<'_>,
@@ -304,10 +316,11 @@ fn numbers_of(output: &Output) -> Vec<Number<'_>> {
     numbers
 }
 
-/// Returns the labels under which a reply and a state name one new row, given their equal ids.
+/// Returns the labels under which a reply and a state name the same new row. All ids in `reply` and
+/// `state` have the same value.
 ///
-/// Each sequence starts at 1, so equal values prove little. If the reply has `/orders/1`, the
-/// state's `/orders/1` and `Order #1` name that row, but `/users/1` beside them is a reference.
+/// Each sequence starts at 1, so equal values alone prove little. If the reply has `/orders/1`,
+/// then `/orders/1` and `Order #1` in the state name that row, but `/users/1` refers to another.
 fn labels_of_one_row(reply: &[&Number<'_>], state: &[&Number<'_>]) -> BTreeSet<u64> {
     let label = |number: &&Number<'_>| number.id.label();
     let is_caption = |number: &&&Number<'_>| number.is_caption;
@@ -324,7 +337,8 @@ fn labels_of_one_row(reply: &[&Number<'_>], state: &[&Number<'_>]) -> BTreeSet<u
     labels
 }
 
-/// Returns the trend of each field of numbers, from an output to that of a run twice as long.
+/// Returns the trend of each numeric field. `after` is from a run that makes the requests of
+/// `before` twice.
 fn compare_fields(before: &Output, after: &Output) -> BTreeMap<u64, Trend> {
     let values_by_field = |output: &Output| {
         let mut fields = BTreeMap::<u64, Vec<u64>>::new();
@@ -353,8 +367,9 @@ fn compare_fields(before: &Output, after: &Output) -> BTreeMap<u64, Trend> {
     trends
 }
 
-/// Returns whether a word is an id that may have another value although all serial runs agree on
-/// it. A UUID on which they agree is no such id.
+/// Returns whether a word is an id that may come from a sequence, and so may differ in a case even
+/// though all serial runs agree on it. A UUID never counts, and a code or a token counts only as a
+/// row's own id.
 pub(crate) fn is_from_sequence(word: &Word) -> bool {
     word.id.as_ref().is_some_and(|id| match word.form {
         Form::Uuid => false,
@@ -373,8 +388,9 @@ pub(super) fn value_of(text: &str) -> u64 {
     number_in(text).unwrap_or_else(|| hash(text))
 }
 
-/// Identifies the numbers that mean the same: a column of ids, or else the numbers with one path
-/// that follow one word.
+/// Returns a hash that groups the numbers with the same meaning. Ids are grouped by column. Other
+/// numbers are grouped by their path and, inside a text, by the nearest plain word before them,
+/// such as `Total` in `Total: 5`.
 pub(super) fn field_of(output: &Output, index: usize) -> u64 {
     /// How many words before a number its label may be.
     const MAX_DISTANCE: usize = 4;

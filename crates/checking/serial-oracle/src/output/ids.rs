@@ -6,8 +6,8 @@
 //! | `/orders/3` | a segment of a URL's path |
 //! | `Order #3` | a number sign |
 //!
-//! That says nothing about what an id refers to. The rest of its key is only ever compared with
-//! other keys, so the names of tables do not matter.
+//! The syntax does not show which table an id refers to. The rest of the key, such as `user` in
+//! `user_id`, is only compared with other keys, and never with the names of tables.
 
 /// The keys that identify their own row. Other ids may refer to some other row.
 const OWN_KEYS: [&str; 7] = ["id", "_id", "Id", "ID", "pk", "uuid", "rowid"];
@@ -29,7 +29,8 @@ impl Id {
         self.name.is_none()
     }
 
-    /// Identifies the ids that are written alike in any output, such as each `order_id`.
+    /// Returns the id's *label*: a hash that is equal for ids with the same key in any output, such
+    /// as every `order_id`. An own id uses its column instead.
     pub(crate) fn label(&self) -> u64 {
         self.name.unwrap_or(self.column)
     }
@@ -72,6 +73,7 @@ pub(super) fn name_before(before: &str) -> Option<&str> {
     is_id(key).then_some(key)
 }
 
+/// Returns the trailing run of letters, digits, `_` and `-` in a text.
 fn last_name(text: &str) -> &str {
     text.rsplit(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).next().unwrap_or(text)
 }

@@ -135,7 +135,8 @@ impl Arguments {
     /// Returns the directory for a scenario's saved cases. By default, only cases that are worth
     /// committing go to the source tree.
     pub(super) fn repro_root(&self, scenario: &dyn AnyScenario) -> PathBuf {
-        // A search of all scenarios may run in anyone's project, and nobody asked for this case.
+        // A search of all scenarios may run in any project. The expected failure of a known-bad
+        // protocol does not belong in that project's source tree.
         let is_routine =
             self.scenarios.is_empty() && scenario.shape().expected == Expected::Violated;
         // An unshrunk case would keep a smaller case of the same failure from being saved.

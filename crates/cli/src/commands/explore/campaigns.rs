@@ -4,7 +4,8 @@
 //! In a search of all scenarios, some are known to be broken, so only a verdict other than the
 //! expected one gets details and fails the command.
 //!
-//! A *shard* is one machine's part of a campaign, and a `Share` is its result, for `merge`.
+//! A *campaign* is the search of one scenario. A *shard* is one machine's part of a campaign, and a
+//! `Share` is the shard's result, which `merge` combines with the others.
 
 use super::failures::{Found, report_failures};
 use super::{Arguments, Outputs, budget, campaign_error};
@@ -28,7 +29,7 @@ pub(super) struct Campaigns<'a> {
     arguments: &'a Arguments,
     engine: On<'a>,
     stop: &'a AtomicBool,
-    /// Whether the rows stand under headings that say which verdict is expected.
+    /// Whether the rows are grouped under headings that say which verdict is expected.
     is_grouped: bool,
     table: Table,
     summary: Summary,
@@ -86,7 +87,8 @@ impl<'a> Campaigns<'a> {
                 let remaining = chosen[index..].iter().map(|scenario| scenario.name()).collect();
                 outputs.results.report_not_run(remaining)?;
                 code = worse(code, exit::UNKNOWN);
-                // The remaining scenarios might have matched these.
+                // Do not report unmatched `--except` patterns: the skipped scenarios might have
+                // matched them.
                 self.unmatched.clear();
                 break;
             }
@@ -206,8 +208,8 @@ impl<'a> Campaigns<'a> {
             return Ok(Searched::new(report));
         }
 
-        // Drafts save failures while the search still runs. A search of all scenarios does that
-        // only for unexpected ones.
+        // `Drafts` saves failing cases, unshrunk, while the search is still running. A search of
+        // all scenarios uses it only where no failure is expected.
         let expects_failure =
             arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
         let drafts = (arguments.names_scenarios() || !expects_failure).then_some(drafts);
@@ -248,9 +250,9 @@ impl<'a> Campaigns<'a> {
     }
 }
 
-/// Takes the failures outside the [focus](Arguments::focus) out of the report, and describes them
-/// and the focus. If no failure is within the focus, the first other one counts, so that the
-/// scenario does not hold.
+/// Removes the failures outside the [focus](Arguments::focus) from the report, and returns a text
+/// that describes them and the focus. If no failure is within the focus, the first failure outside
+/// it becomes the finding, so that the scenario is not reported as holding.
 fn settle_focus(focus: Focus, report: &mut Report) -> String {
     let others = std::mem::take(&mut report.known);
     let mut text = format!("  focus: {focus}; --no-focus or --faults lifts it\n");

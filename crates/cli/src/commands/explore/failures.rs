@@ -23,7 +23,8 @@ pub(super) struct Found<'a> {
     pub(super) case: Option<Counterexample>,
 }
 
-/// Adds `--no-focus` to the flags that rerun a failure, if they have only its seed.
+/// Adds `--no-focus` to a saved case's `origin`, the flags that rerun it, if `--seed` is the only
+/// flag there.
 fn without_focus(case: Counterexample) -> Counterexample {
     let Some(SeedToken::Seed(seed)) = case.token() else { return case };
     let origin = |rest| format!("\norigin = \"--seed {seed}{rest}\"");
@@ -51,7 +52,8 @@ pub(super) fn report_failures(
         }
     };
 
-    // If this search ran without the scenario's focus, so must the command that reruns a failure.
+    // A focus limits the search of a known-bad protocol to one flaw. If this search ran without the
+    // scenario's focus, the command that reruns a failure must too.
     let is_lifted = scenario.erased().focus().is_some() && arguments.focus(scenario).is_none();
     let adjust = |case| if is_lifted { without_focus(case) } else { case };
     let prepare = |finding: &_| explain(finding).map(|case| case.map(adjust));

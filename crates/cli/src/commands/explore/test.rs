@@ -15,7 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-/// Returns the current package, if every name is not a scenario and could be one of its tests.
+/// Returns the current package if the user has named only its tests: each name has the form
+/// `FILE::TEST`, the package has that test program, and no scenario has that name.
 pub(super) fn package(registry: &Registry, arguments: &Arguments) -> Option<PathBuf> {
     let package = tests::package_of(Path::new("."))?;
     let is_test = |name: &String| {
@@ -25,7 +26,7 @@ pub(super) fn package(registry: &Registry, arguments: &Arguments) -> Option<Path
     (!arguments.scenarios.is_empty() && arguments.scenarios.iter().all(is_test)).then_some(package)
 }
 
-/// Adds to the error for an unknown scenario why its name was not taken for a test either.
+/// Extends the error for an unknown scenario with the reason why the name is not a test either.
 pub(super) fn with_hint(unknown: Failure, name: &str) -> Failure {
     let package = tests::package_of(Path::new("."));
     let Some((file, _)) = name.split_once("::") else {
@@ -42,6 +43,7 @@ pub(super) fn with_hint(unknown: Failure, name: &str) -> Failure {
     Failure::usage(format!("{}. If you mean a #[tribunal::test], {hint}", unknown.message))
 }
 
+/// Builds and searches each named test, and returns the worst exit code.
 #[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
 pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> {
     let search = settings(arguments)?;

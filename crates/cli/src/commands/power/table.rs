@@ -45,7 +45,8 @@ impl Table {
                      another file"
                 )));
             }
-            // A page can gain a table, but a data file holds only one.
+            // A new table can be appended to a Markdown page, but a TSV file must hold nothing
+            // else.
             None if format == Format::Tsv && !text.trim().is_empty() => {
                 return Err(Failure::usage(format!(
                     "{shown} is not a table of planted bugs: use another file"

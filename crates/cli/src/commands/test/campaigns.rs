@@ -1,8 +1,10 @@
 //! Runs the campaigns of `tribunal test -- COMMAND`, and collects their results.
 //!
-//! A *campaign* runs one [`Subject`], a single test or the whole command, under many seeds. As
-//! cargo's *runner*, this command gets each test program, even one with Tribunal's own tests. Such
-//! a test *declines* to run inside a simulation, and is then run natively.
+//! A *campaign* runs one [`Subject`], a single test or the whole command, under many seeds.
+//!
+//! When this command is cargo's *runner*, cargo starts every test program through it. That includes
+//! tests which use Tribunal themselves. Such a test *declines* to run inside another simulation,
+//! and is then run *natively*, as an ordinary process.
 
 use super::{Arguments, rerun};
 use crate::exit::{self, Failure};
@@ -44,7 +46,7 @@ pub(super) struct Campaigns<'a> {
 pub(super) struct Ended {
     pub(super) code: u8,
     verdict: Verdict,
-    /// Whether it has run under Tribunal, and not natively.
+    /// `false` if the subject declined the simulation and was run natively.
     pub(super) is_simulated: bool,
     /// The result in a few words.
     pub(super) summary: String,
@@ -150,7 +152,8 @@ impl<'a> Campaigns<'a> {
                 self.report_without_cases(subject, run_natively(subject)?)?
             }
             Ok(searched) => self.report(subject, searched, &typed)?,
-            // A wrong flag is wrong for all tests. Any other error must not keep them from running.
+            // An unsupported flag would fail every test, so stop now. Any other error is reported
+            // for this test only, and the remaining tests still run.
             Err(error @ Error::Unsupported(_)) => return Err(error.into()),
             Err(error) => self.report_without_cases(subject, Ended::of_error(subject, error))?,
         };
@@ -165,8 +168,8 @@ impl<'a> Campaigns<'a> {
         Ok(ended)
     }
 
-    /// Runs a campaign. Its cases hide their output, so with `shows_output` a test that passes runs
-    /// once more, with a single seed.
+    /// Runs a campaign. Cases do not print their output, so if `shows_output` is set, a passing
+    /// test runs once more with a single seed to show it.
     fn search(&self, subject: &Subject<'_>, search: &Search) -> Result<Searched, Error> {
         let mut test = subject.open(self.deadline);
         self.flags.hide_outputs(&mut test, &self.results, search);
@@ -182,8 +185,8 @@ impl<'a> Campaigns<'a> {
         Ok(searched)
     }
 
-    /// Searches without keeping any file. rustdoc gives all its programs the same name, and does
-    /// not say which of them should panic, so no later run could use a saved case.
+    /// Searches a doctest without saving any file. rustdoc gives all its programs the same name,
+    /// and does not say which of them should panic, so no later run could use a saved case.
     fn search_doctest(&self, subject: &Subject<'_>, typed: &Typed) -> Result<Searched, Error> {
         let scratch = tempfile::tempdir().map_err(|error| Error::File(error.to_string()))?;
         let directory = Some(scratch.path().to_owned());
@@ -267,7 +270,8 @@ impl<'a> Campaigns<'a> {
     }
 }
 
-/// Says which depth of its schedules a test has exhausted, given that part of its JSON report.
+/// Describes how many preemptions a test has searched exhaustively, or returns `None` if that is
+/// zero or unknown. `plan` is `evidence.races.plan` in the test's JSON report.
 fn describe_plan(plan: &serde_json::Value) -> Option<String> {
     let depth = plan["exhausted_depth"].as_u64().filter(|depth| *depth > 0)?;
     let left_out = if plan["is_partial"] == true { ", except in long loops" } else { "" };
@@ -283,22 +287,24 @@ impl Ended {
     }
 }
 
-/// Returns whether a subject has just failed or has committed cases, which `replay` must find.
+/// Returns whether a subject has a saved case that `replay` must be able to find: a new failure, or
+/// a committed case in `tests/repros`.
 fn has_saved_case(subject: &Subject<'_>, searched: &Searched) -> bool {
     let committed = subject.program.directory.join("tests/repros");
     let has_failed = searched.verdict.is_violated() && !cargo::is_doctest(&subject.program.path);
     has_failed || repro::folder(&committed, &subject.name(), None).is_dir()
 }
 
-/// Returns whether a subject is one of Tribunal's own tests. A script that only calls such a test
-/// does not count, because the rest of it must not run natively.
+/// Returns whether a subject has declined the simulation because it uses Tribunal itself. A script
+/// that only calls such a test does not count, because the rest of the script must not run
+/// natively.
 fn has_declined(subject: &Subject<'_>, searched: &Searched) -> bool {
     let is_rust = subject.test.is_some() && !subject.is_together()
         || cargo::is_doctest(&subject.program.path);
     is_rust && matches!(&searched.verdict, Verdict::Unknown(why) if why.contains(DECLINED))
 }
 
-/// Runs one of Tribunal's own tests, as cargo would without a runner.
+/// Runs a test that uses Tribunal itself, as cargo would without a runner.
 fn run_natively(subject: &Subject<'_>) -> Result<Ended, Failure> {
     let program = &subject.program.path;
     let output = Command::new(program).args(&subject.arguments).output();

@@ -54,14 +54,16 @@ impl Target {
         Self::new(parts.next()?, parts.next()?)
     }
 
-    /// Accepts only a plain name, because one from a saved case becomes an argument of cargo.
+    /// Creates a target, or returns `None` if the kind is unknown or the name is not a plain word.
+    /// The name may come from a saved case and becomes an argument of cargo, so it must not look
+    /// like a flag.
     fn new(kind: &str, name: &str) -> Option<Self> {
         let kind = KINDS.into_iter().find(|known| *known == kind)?;
         let is_plain = name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
         (is_plain && !name.starts_with('-')).then(|| Self { kind, name: name.to_owned() })
     }
 
-    /// Returns the start of the names of its tests' scenarios.
+    /// Returns the prefix of the scenario names of this target's tests, such as `cargo-test::api`.
     pub(super) fn scenario(&self) -> String {
         format!("cargo-{}::{}", self.kind, self.name)
     }
@@ -79,7 +81,8 @@ impl Target {
     /// that environment only to a runner, so this sets `tribunal` as a runner that calls
     /// [`describe`].
     pub(super) fn build(&self, package: &Path, flags: &[String]) -> Result<Described, Failure> {
-        // Cargo splits the runner at spaces, which this program's own path may have.
+        // Name this program through `/proc`, because its real path may contain spaces, at which
+        // cargo splits the runner.
         let runner = format!("/proc/{}/exe test --describe --", std::process::id());
         let mut cargo = Command::new("cargo");
         cargo.arg("test").args(flags).args(self.flags()).current_dir(package).env(RUNNER, runner);
@@ -105,8 +108,8 @@ pub(crate) fn is_caller() -> bool {
     std::env::var_os("CARGO_PKG_NAME").is_some()
 }
 
-/// Identifies the cargo or nextest command that has started this process, directly or not. Its test
-/// programs all get the same result.
+/// Returns an id for the cargo or nextest command that has started this process, directly or
+/// indirectly. All test programs of that command get the same id.
 pub(crate) fn invocation_id() -> Option<String> {
     // Positions in `/proc/PID/stat`, counted from the field after the name.
     const PARENT: usize = 1;
@@ -164,8 +167,9 @@ pub(crate) fn is_doctest(program: &Path) -> bool {
 
 /// Returns whether `cargo run` has given its program to the runner.
 ///
-/// A `#[test]` that calls `tribunal test` on its package's binary has the same variables. The two
-/// differ in whether a runner is configured: with one, that test would itself be simulated.
+/// A `#[test]` that calls `tribunal test` on its package's binary has the same environment
+/// variables, so this also requires that a runner is configured. If one were, that test would run
+/// inside a simulation itself.
 pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
     // With cargo's `build-dir`, only a lock file stays beside the programs.
     let marks = [".fingerprint", ".cargo-lock", ".cargo-artifact-lock"];
@@ -177,7 +181,8 @@ pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
 /// Returns whether a variable or one of cargo's configuration files sets this command as the
 /// runner.
 fn has_runner(directory: &Path) -> bool {
-    // The program may have any name, as in `cargo run -- test --`.
+    // Match only the arguments, because the runner's program may have any name, as in
+    // `cargo run -- test --`.
     let is_ours = |runner: &str| runner.contains("test") && runner.contains("--");
     let sets_runner = |file: PathBuf| {
         let text = std::fs::read_to_string(file).unwrap_or_default();

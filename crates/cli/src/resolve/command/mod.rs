@@ -1,7 +1,8 @@
 //! The tests of `tribunal test -- COMMAND`, and their names.
 //!
-//! A *subject* is what one campaign runs: one test of a Rust test program, or else the whole
-//! command. Its name selects its saved cases, so it has no path and no hash of a build:
+//! A *subject* is what one *campaign*, a search over many seeds, runs: one test of a Rust test
+//! program, or else the whole command. Saved cases are looked up by the subject's name, so the name
+//! contains no path and no build hash:
 //!
 //! | subject | name |
 //! |---|---|
@@ -27,16 +28,19 @@ use std::time::Duration;
 
 /// The real time that one case may take without `--deadline`.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
-/// The default number of cases. It is below a system's, because a package has hundreds of tests.
+/// The default number of cases. This is lower than for a `tribunal.toml`, because a package can
+/// have hundreds of tests.
 const SEEDS: u64 = 32;
-/// The default number of cases for all tests in one process. These add a quarter to the total time.
+/// The default number of cases for the subject that runs all tests together in one process. It is a
+/// quarter of [`SEEDS`], so it adds about a quarter to the total time.
 const SEEDS_TOGETHER: u64 = 8;
-/// The start of the part of a name that stands for a command's arguments.
+/// The prefix of the arguments' hash in a subject's name.
 const ARGUMENTS: &str = "args-";
 
 /// A command's executable, and where it runs.
 pub(crate) struct Program {
-    /// Its absolute path. Links stay, because a virtual environment's `python` is one.
+    /// The absolute path. Symbolic links are not resolved, because a virtual environment's `python`
+    /// is such a link.
     pub(crate) path: PathBuf,
     pub(crate) directory: PathBuf,
     /// Its target, if cargo or nextest runs it as a test.
@@ -47,7 +51,8 @@ pub(crate) struct Program {
 pub(crate) struct Subject<'a> {
     pub(crate) program: &'a Program,
     pub(crate) arguments: Vec<OsString>,
-    /// The one test that the arguments select, by libtest's name, or else a name for several.
+    /// The libtest name of the test that the arguments select, or a `(together)` name if they
+    /// select several. `None` if the subject is the whole command.
     pub(crate) test: Option<String>,
 }
 
@@ -59,7 +64,8 @@ impl Program {
             std::env::current_dir().map_err(|error| Failure::io(".".as_ref(), &error))?;
 
         let is_path = name.as_encoded_bytes().contains(&b'/');
-        // An empty list has one empty directory, so a path is tried as it is.
+        // Splitting an empty list yields one empty directory, so a name with a slash is tried as
+        // is.
         let list =
             if is_path { OsString::new() } else { std::env::var_os("PATH").unwrap_or_default() };
         let mut paths = std::env::split_paths(&list).map(|folder| folder.join(name));
@@ -107,7 +113,8 @@ impl Subject<'_> {
             return start;
         }
 
-        // Arguments may be secret, and `$PWD/tests` must have the same hash in another checkout.
+        // Hash the arguments, because they may be secret. Replace the working directory first, so
+        // that `$PWD/tests` has the same hash in another checkout.
         let directory = self.program.directory.to_string_lossy();
         let arguments = self.arguments.join(OsStr::new("\0"));
         let hash = repro::id(&arguments.to_string_lossy().replace(&*directory, "."));

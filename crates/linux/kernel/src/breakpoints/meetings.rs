@@ -1,18 +1,22 @@
-//! Finds the places in a run at which one more preemption would give another order.
+//! Finds the places in a run at which one more preemption would reorder two conflicting accesses.
 //!
 //! A preemption matters only if another thread can run, and later uses the same atomic or lock. Two
-//! loads commute, so one of the two must write. This is the idea of dynamic partial-order reduction
-//! (Flanagan and Godefroid, POPL 2005). Such a place is called a *meeting*.
+//! loads commute, so one of the two accesses must be a write. This is the idea of dynamic
+//! partial-order reduction (Flanagan and Godefroid, POPL 2005). Such a place is called a *meeting*.
+//! For example, thread 0 loads a counter to which thread 1 later stores. Preempting thread 0 before
+//! its load lets the store come first.
+//!
+//! The parent module defines *site*, *hit*, *path*, *round* and *rival*.
 
 use super::{Arrival, Place, Watched};
 use crate::os::code::Access;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The number of a loop's rounds that can have meetings. Later ones are left to random cases,
-/// because a thread that spins would have endless rounds.
+/// The number of a loop's rounds (iterations) that can have meetings. Later rounds are left to
+/// random cases, because a spinning thread would have an unbounded number of them.
 const MAX_ROUNDS: u32 = 2;
 
-/// A thread's way through a site.
+/// One execution of a site's instruction by a thread.
 pub(super) struct Visit {
     pub(super) arrival: Arrival,
     pub(super) thread: u32,
@@ -21,14 +25,15 @@ pub(super) struct Visit {
     pub(super) has_rival: bool,
 }
 
-/// A place at which a preemption would let another thread get there first.
+/// An access at which a preemption would let another thread use the same atomic or lock first.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Meeting {
     /// The thread to preempt.
     pub thread: u32,
-    /// Its access.
+    /// The access at which to preempt the thread.
     pub place: Place,
-    /// Whether to preempt it after that, when it goes on to use what the access guards.
+    /// Whether to preempt the thread after the access instead of before it. It then stops before it
+    /// uses the data that the access guards.
     pub after: bool,
 }
 
@@ -43,12 +48,12 @@ pub struct Survey {
     pub has_opaque_code: bool,
     /// The meetings that follow the last preemption at a site, in order.
     pub meetings: Vec<Meeting>,
-    /// Whether there are more, in later rounds of loops.
+    /// Whether further meetings were left out, because they are in later iterations of loops.
     pub skips_rounds: bool,
 }
 
 impl Watched {
-    /// Sums up the run, and finds its meetings by going through its visits from the last.
+    /// Summarizes the run, and finds its meetings by scanning its visits backwards.
     pub(crate) fn survey(&self, budget: u32) -> Survey {
         let mut survey = Survey {
             paths: self.paths.len() as u32,
@@ -57,8 +62,9 @@ impl Watched {
             ..Survey::default()
         };
 
-        // For each word: the threads that use it later, and whether they write.
-        // The meetings are collected in reverse too, so one after an access is added first.
+        // For each address in each process: the threads that access it later, and whether they
+        // write. Meetings are collected in reverse order too, so the meeting after an access is
+        // pushed before the meeting that precedes the access.
         let mut later = BTreeMap::<_, BTreeSet<(u32, bool)>>::new();
         for Visit { arrival, thread, process, has_rival } in
             self.visits[self.settled..].iter().rev()

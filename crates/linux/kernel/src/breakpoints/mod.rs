@@ -4,8 +4,9 @@
 //! cannot find a race between two such instructions. But a thread passes few of them, so each can
 //! have a breakpoint, and the code between them runs at full speed.
 //!
-//! A *site* is such an instruction, a *hit* is a thread's arrival at one, and a *path* is a site
-//! together with its callers. A *rival* is another thread of the same process.
+//! A *site* is such an instruction, a *hit* is a thread's arrival at a site, and a *path* is a site
+//! together with its callers. A thread's nth hit with one path is that path's nth *round*, as in a
+//! loop. A *rival* is another thread of the same process. A *closure* is an in-process node.
 //!
 //! `rules` chooses at random where to preempt. `meetings` finds the few places at which a
 //! preemption changes the order, so that a search can try all schedules.
@@ -25,27 +26,29 @@ use std::sync::Arc;
 /// The breakpoints of a machine. A process has them from the moment that it has two threads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Breakpoints {
-    /// They are removed after this many hits. The calls of closures count too, because breakpoints
-    /// slow those down.
+    /// The number of hits after which the breakpoints are removed. The system calls of closures are
+    /// charged to the budget too, because breakpoints slow those calls down.
     pub budget: u32,
-    /// Whether the first thread belongs to a test's harness. It is then no rival, and never stops.
+    /// Whether the first thread belongs to a test's harness. If so, it is never preempted, and does
+    /// not count as a rival.
     pub spares_first: bool,
-    /// What preempts threads, besides the schedule's list.
+    /// The rule for random preemptions, in addition to those that the schedule lists.
     pub picker: Option<Picker>,
 }
 
-/// One access of a thread to an atomic or a lock. It has no address, so it outlives most edits.
+/// One access of a thread to an atomic or a lock. It is identified without a code address, so it
+/// stays valid across most edits of the program.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Place {
     /// The first function on the thread's stack that does not belong to the language's library.
     pub function: Arc<str>,
-    /// What it does.
+    /// The kind of access.
     pub access: Access,
     /// Its position among the thread's accesses of that kind in that function, from 1.
     pub nth: u32,
 }
 
-/// A thread that stands before or after a site.
+/// The state of a thread that is stopped just before or just after a site.
 #[derive(Clone)]
 pub(crate) struct Arrival {
     pub(crate) place: Place,
@@ -56,15 +59,16 @@ pub(crate) struct Arrival {
     pub(crate) stops: usize,
 }
 
-/// What one thread has reached.
+/// The hits of one thread so far.
 #[derive(Default)]
 pub(crate) struct Trail {
-    /// Its number of hits for each function and kind of access, and for each path.
+    /// The number of hits for each function and kind of access.
     by_place: BTreeMap<(Arc<str>, Access), u32>,
+    /// The number of hits for each path.
     by_path: BTreeMap<u64, u32>,
-    /// The hit at which it stands.
+    /// The hit at which the thread is stopped, if any.
     pub(crate) arrival: Option<Arrival>,
-    /// The number of its system calls at its last hit.
+    /// The number of system calls that the thread had made at its last hit.
     pub(crate) calls: u32,
 }
 
@@ -75,7 +79,7 @@ pub(crate) struct Watched {
     pub(crate) spent: u32,
     /// The number of preemptions at sites.
     pub(crate) stops: u32,
-    /// When its last random hold ends.
+    /// The time at which the latest delay of `Picker::Paths` ends, in nanoseconds.
     pub(crate) held_until: u64,
     /// Whether the functions of an executable are unknown.
     pub(crate) has_opaque_code: bool,
@@ -93,7 +97,7 @@ pub(crate) struct Watched {
 }
 
 impl Watched {
-    /// Notes that a thread stands before a site.
+    /// Records that a thread has reached a site, and has not yet executed its instruction.
     pub(crate) fn arrive(&mut self, trail: &mut Trail, hit: Hit) {
         let Hit { function, access, path, word } = hit;
         let count = |counter: &mut u32| {
@@ -110,7 +114,7 @@ impl Watched {
             Some(Arrival { place: Place { function, access, nth }, step, word, stops: 0 });
     }
 
-    /// Notes that a thread carries out the instruction before which it has stood.
+    /// Records that a thread executes the instruction at which it was stopped.
     pub(crate) fn pass(&mut self, arrival: Arrival, thread: u32, process: i32, has_rival: bool) {
         self.visits.push(Visit { arrival, thread, process, has_rival });
     }

@@ -4,34 +4,41 @@
 //!   Nagarakatte, ASPLOS 2010). With `n` threads and `k` steps, a run finds a bug that needs `d`
 //!   orderings with a probability of at least `1 / (n * k^(d - 1))`.
 //! - [`Picker::Paths`] samples code instead of steps, as DataCollider does (Erickson, Musuvathi,
-//!   Burckhardt and Olynyk, OSDI 2010). A server's runtime makes most of its steps, but its own
-//!   race is in one path among a few hundred. The delay also lets another request arrive.
+//!   Burckhardt and Olynyk, OSDI 2010). Most of a server's steps are in its runtime, so a random
+//!   step rarely hits the server's own race, but there are only a few hundred paths. At a chosen
+//!   path the thread is *held*, or delayed, which also lets another request arrive.
+//!
+//! A *step* is one hit. The parent module defines *site*, *hit*, *path* and *round*.
 
 use node::Rng;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A thread is held in only this many rounds of one path, so that a loop leaves stops for the rest.
+/// The number of rounds of one path in which a thread can be held. The limit keeps a loop from
+/// using up the run's preemptions.
 const HELD_ROUNDS: u32 = 16;
-/// The first paths that threads reach in a crate have the full odds. Those of later ones fall with
-/// their rank, so a service's few are not lost among a library's hundreds.
+/// The number of paths in each crate that are chosen with the full probability. For paths that are
+/// reached later, the probability falls with their rank. This keeps a library's hundreds of paths
+/// from crowding out a service's few.
 const FAVORED_PATHS: u32 = 16;
 
 /// A path's draw is a fraction with this many bits.
 const FRACTION_BITS: u32 = 16;
-/// PCT's two kinds of draws, as the first part of their addresses.
+/// The first part of the RNG address from which PCT draws its priority change points.
 const POINT_DRAW: u64 = 0;
+/// The first part of the RNG address from which PCT draws a thread's initial priority.
 const PRIORITY_DRAW: u64 = 1;
 
 /// A rule for the preemptions at breakpoints.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Picker {
-    /// Threads have random priorities, and only the highest that is ready passes a site. At
-    /// `depth - 1` random points, the running thread drops below all that have not dropped.
+    /// Threads have random priorities, and only the ready thread with the highest priority passes a
+    /// site. At `depth - 1` random points, the running thread's priority drops below every initial
+    /// priority.
     Pct {
         /// Decides the priorities and the points.
         seed: u32,
-        /// The number of orderings that it aims at.
+        /// The bug depth to aim at: the number of ordering constraints that a bug needs.
         depth: u32,
         /// The points lie within this many hits.
         steps: u32,
@@ -40,10 +47,11 @@ pub enum Picker {
     Paths {
         /// Decides the paths.
         seed: u32,
-        /// One in this many is chosen.
+        /// The inverse of the probability that a path is chosen. In a crate with many paths, those
+        /// that are reached later are chosen less often.
         one_in: u32,
-        /// Whether each round of a path is drawn anew, so that every request is another try. Only
-        /// one thread is then held at a time, because two holds often undo each other.
+        /// Whether the choice is made again in each round of a path, so that every request is
+        /// another try. Only one thread is then held at a time, because two holds often cancel out.
         draws_rounds: bool,
         /// How long a thread is held.
         delay: Duration,
@@ -62,7 +70,8 @@ pub(crate) struct Step {
     pub(crate) round: u32,
 }
 
-/// The priorities that have dropped, by their threads. A higher one runs first.
+/// The threads whose priorities have dropped, with their new priorities. A thread with a higher
+/// priority runs first.
 #[derive(Default)]
 pub(crate) struct Priorities {
     dropped: BTreeMap<u32, i64>,
@@ -76,7 +85,8 @@ impl Picker {
         let round = if draws_rounds { step.round } else { 0 };
         let mut rng = Rng::at(seed.into(), [step.path, round.into()]);
 
-        // A fraction, so that a path stays chosen when shrinking lowers its rank.
+        // Draw a fraction and compare it with the probability, so that a path stays chosen when
+        // shrinking lowers its rank and thus raises that probability.
         let fraction = rng.below(1 << FRACTION_BITS);
         let is_held_after = rng.below(2) == 0;
 
@@ -88,7 +98,8 @@ impl Picker {
     }
 
     /// Returns the priority to which a thread drops before or after a step, if that is one of PCT's
-    /// points. The points are drawn independently, so their priorities are in no order of time.
+    /// points. The points are drawn independently, so a later point may have a higher or a lower
+    /// priority than an earlier one.
     pub(crate) fn drop_at(self, step: Step, after: bool) -> Option<i64> {
         let Self::Pct { seed, depth, steps } = self else { return None };
         // Each step has two possible points: before it, and after it.
@@ -105,7 +116,8 @@ impl Priorities {
         self.dropped.insert(thread, priority);
     }
 
-    /// Drops a thread that has called `sched_yield` below all others. It probably waits for one.
+    /// Gives a thread that has called `sched_yield` the lowest priority, because it is probably
+    /// waiting for another thread.
     pub(crate) fn yield_to_all(&mut self, thread: u32) {
         self.yields += 1;
         self.lower(thread, -self.yields);
@@ -120,11 +132,11 @@ impl Priorities {
     ) -> Option<u32> {
         let Picker::Pct { seed, depth, .. } = picker else { return None };
         let rank = |thread: &u32| {
-            // A first priority is above those of all points, which are less than `depth`.
+            // An initial priority is above those of all points, which are less than `depth`.
             let first =
                 || Rng::at(seed.into(), [PRIORITY_DRAW, (*thread).into()]).below(1 << 32) as i64;
             let priority = self.dropped.get(thread).copied();
-            // No two threads are equal, so they cannot pass the processor back and forth.
+            // Break ties by thread number, so that two threads cannot keep yielding to each other.
             (priority.unwrap_or_else(|| i64::from(depth) + first()), *thread)
         };
         ready.max_by_key(rank).filter(|highest| rank(highest) > rank(&running))

@@ -15,8 +15,8 @@ pub fn ip(machine: Id) -> Ipv4Addr {
     with_kernel(|kernel| kernel.machines[machine.0].ip)
 }
 
-/// Makes a machine's TCP connections seem to come from another, as if both were behind one NAT.
-/// Each keeps its own links, so faults still strike them separately.
+/// Makes the TCP connections of `machine` appear to come from the address of `other`, as if both
+/// were behind one NAT. Each machine keeps its own links, so faults still affect them separately.
 pub fn masquerade(machine: Id, other: Id) {
     with_kernel(|kernel| {
         let [own, shown] = [machine, other].map(|id| kernel.machines[id.0].ip);
@@ -40,13 +40,13 @@ pub fn hide_name_while_down(machine: Id) {
     with_kernel(|kernel| kernel.net.hidden_while_down.insert(machine));
 }
 
-/// Adds a fault on lookups. [`heal_network`](super::heal_network) ends it, unless it hits the
-/// test's machine too.
+/// Adds a fault on name lookups. [`heal_network`](super::heal_network) ends the fault, unless it
+/// also affects the lookups of the test's own machine (`hits_test`).
 pub fn add_name_fault(fault: NameFault) {
     with_kernel(|kernel| kernel.net.name_faults.push(fault));
 }
 
-/// Ends the faults on a machine's names that hit the test's machine too.
+/// Ends the faults on a machine's names that have `hits_test`, which `heal_network` keeps.
 pub fn restore_name(machine: Id) {
     with_kernel(|kernel| {
         kernel.net.name_faults.retain(|fault| fault.machine != machine || !fault.hits_test)

@@ -1,4 +1,4 @@
-//! The controls for a failing drive: syncs that do not end, and files that change by themselves.
+//! The controls for a failing drive: stalled syncs and silent corruption of files.
 
 use super::disks::with_disk;
 use crate::host::with_kernel;
@@ -6,12 +6,12 @@ use crate::id::Id;
 use crate::scheduler::Channel;
 use node::Rng;
 
-/// Keeps a machine's syncs from ending, until [`resume_syncs`].
+/// Blocks a machine's syncs until [`resume_syncs`] is called.
 pub fn stall_syncs(machine: Id) {
     with_disk(machine, |disk| disk.stalls_syncs = true);
 }
 
-/// Lets a machine's syncs end. Returns whether any has had to wait.
+/// Lets a machine's syncs complete again. Returns whether any sync was blocked.
 pub fn resume_syncs(machine: Id) -> bool {
     let has_stalled = with_disk(machine, |disk| {
         disk.stalls_syncs = false;

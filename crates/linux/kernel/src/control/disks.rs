@@ -25,8 +25,8 @@ pub fn lose_power(machine: Id, loss: &Loss) -> Vec<Unsynced> {
     with_kernel(|kernel| kernel.lose_power(machine, loss))
 }
 
-/// Takes each machine's first lookup of each of its files after each of its power losses. They are
-/// recorded only with [`Config::backtraces`](crate::Config::backtraces).
+/// Takes the recorded file lookups: for each machine and file, the first lookup after each power
+/// loss. They are recorded only with [`Config::backtraces`](crate::Config::backtraces).
 pub fn lookups() -> Vec<Lookup> {
     with_kernel(|kernel| std::mem::take(&mut kernel.fs.lookups.list))
 }
@@ -96,7 +96,7 @@ pub fn restore_and_watch(machine: Id, image: &Image) {
 }
 
 /// Takes the history recorded since the last call for the disk given to `restore_and_watch`.
-/// Returns that history and a snapshot of the disk as it is now.
+/// Returns that history and a snapshot of the disk as it is now, or `None` if no disk is watched.
 pub fn disk_history() -> Option<(DiskHistory, Snapshot)> {
     with_kernel(|kernel| {
         let machine = kernel.watch.machine?;

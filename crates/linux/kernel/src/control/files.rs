@@ -24,7 +24,8 @@ pub fn program_inputs() -> BTreeMap<String, PathBuf> {
     with_kernel(|kernel| kernel.fs.inputs.clone())
 }
 
-/// Takes the other machines' changes to files that a machine without a disk has seen.
+/// Takes the file changes that other machines have made and that `machine`, which has no disk, has
+/// observed.
 pub fn take_sightings(machine: Id) -> Vec<FileChange> {
     with_kernel(|kernel| kernel.fs.take_sightings(machine))
 }
@@ -41,8 +42,8 @@ pub fn restore_shared_files(image: &Image) {
     with_kernel(|kernel| kernel.restore_shared_files(image));
 }
 
-/// Returns what the run has learned from the host's files, except those of container images, as
-/// arguments for [`host_fingerprint`](crate::host_fingerprint).
+/// Returns the host files that the run has observed, except those of container images. Each entry
+/// holds the arguments for [`host_fingerprint`](crate::host_fingerprint).
 pub fn host_reads() -> Vec<(PathBuf, u8)> {
     with_kernel(|kernel| kernel.fs.host_reads())
 }

@@ -5,7 +5,8 @@ use crate::host::with_kernel;
 use crate::log::Record;
 use crate::trigger::Effect;
 
-/// Takes the effects that were logged since the last call.
+/// Takes the *effects* that were logged since the last call: the system calls that change a disk,
+/// send or listen.
 pub fn effects() -> Vec<Effect> {
     with_kernel(|kernel| {
         let logged = std::mem::take(&mut kernel.triggers.effects);
@@ -29,12 +30,12 @@ pub fn records() -> Vec<Record> {
     exchange_records(Vec::new())
 }
 
-/// Like [`records`], but the next ones are added to `spare`, whose memory is thus reused.
+/// Like [`records`], but later records are appended to `spare`, which reuses its allocation.
 pub fn exchange_records(spare: Vec<Record>) -> Vec<Record> {
     with_kernel(|kernel| std::mem::replace(&mut kernel.log, spare))
 }
 
-/// Takes the bytes that the records' excerpts stand for. Call this last, after [`effects`].
+/// Takes the message bytes to which the records' excerpts refer. Call this last, after [`effects`].
 pub fn take_excerpts() -> Excerpts {
     with_kernel(|kernel| std::mem::take(&mut kernel.excerpts))
 }

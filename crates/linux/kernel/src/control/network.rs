@@ -8,12 +8,12 @@ use crate::net::Closing;
 use crate::trigger::ConnectionFault;
 use std::net::SocketAddr;
 
-/// Breaks a connection, now or when the fault's moment comes.
+/// Breaks a connection, either now or at the point that `fault` specifies.
 pub fn break_connection(fault: ConnectionFault) {
     with_kernel(|kernel| kernel.arm_connection_fault(fault));
 }
 
-/// Returns whether a machine has an established connection that it has opened to another.
+/// Returns whether a machine has an established outgoing connection to another machine.
 pub fn has_connection(machine: Id) -> bool {
     with_kernel(|kernel| {
         !kernel.open_connections(|from, to| from == machine && to != from).is_empty()
@@ -25,7 +25,7 @@ pub fn closings(skip: usize) -> Vec<Closing> {
     with_kernel(|kernel| kernel.net.closings[skip..].to_vec())
 }
 
-/// Sets whether each closing of a connection is an [`interrupt`](super::interrupt).
+/// Sets whether closing a connection triggers an [`interrupt`](super::interrupt).
 pub fn watch_closings(watches: bool) {
     with_kernel(|kernel| kernel.triggers.watches_closings = watches);
 }
@@ -80,7 +80,8 @@ pub fn take_has_sent(machine: Id) -> bool {
     with_kernel(|kernel| std::mem::take(&mut kernel.machines[machine.0].has_sent))
 }
 
-/// Returns the number of connections that programs have opened and not closed, dead or alive.
+/// Returns the number of outgoing connections that programs have opened and not closed, including
+/// broken ones.
 pub fn held_connections() -> usize {
     with_kernel(|kernel| kernel.held_connections())
 }
@@ -91,8 +92,8 @@ pub fn rekey_links(machine: Id, key: u64) {
     with_kernel(|kernel| kernel.rekey_links(machine, key));
 }
 
-/// Sets the latency that a link has on top of the drawn one. With `None`, this sets the default for
-/// the links that have no value of their own.
+/// Sets a link's base latency, which is added to each packet's random latency. If `link` is `None`,
+/// sets the default for links that have no base latency of their own.
 pub fn set_latency(link: Option<(Id, Id)>, nanos: u64) {
     with_kernel(|kernel| match link {
         Some(link) => _ = kernel.net.base_latency.by_link.insert(link, nanos),
@@ -110,7 +111,7 @@ pub fn lift_udp_buffer_limit() {
     with_kernel(|kernel| kernel.net.has_unbounded_udp = true);
 }
 
-/// Sets whether TCP segments are split at random, which shortens reads. At first they are.
+/// Sets whether TCP segments are split at random, which causes short reads. The default is `true`.
 pub fn split_writes(splits: bool) {
     with_kernel(|kernel| kernel.net.keeps_writes_whole = !splits);
 }
@@ -121,7 +122,7 @@ pub fn heal_network() {
 }
 
 /// Returns the time of the next arrival or retransmission that was pending at [`heal_network`].
-/// Until there is none, a connection may still be stalled by an earlier fault.
+/// Until this returns `None`, a connection may still be stalled by an earlier fault.
 pub fn network_backlog() -> Option<u64> {
     with_kernel(|kernel| kernel.network_backlog())
 }

@@ -8,8 +8,8 @@ use crate::id::{ContainerId, Id};
 use crate::program::{Job, Program, ProgramCall};
 use std::process::Output;
 
-/// Creates a container on a machine's disk, whose files it replaces. Without a machine, the jobs
-/// of several machines can share the container, and no fault affects its files.
+/// Creates a container on a machine's disk, replacing the disk's files. If `machine` is `None`, the
+/// jobs of several machines can share the container, and no fault affects its files.
 ///
 /// # Errors
 /// If a volume cannot be mounted.
@@ -38,8 +38,8 @@ pub fn job_output(job: Job) -> Option<Output> {
     with_kernel(|kernel| kernel.programs.jobs.take_output(job))
 }
 
-/// Returns whether a job has ended or a report has come since this was last called. Each is an
-/// [`interrupt`](super::interrupt).
+/// Returns whether a job has ended or a report has arrived since this was last called. Both events
+/// also trigger an [`interrupt`](super::interrupt).
 pub fn has_news() -> bool {
     with_kernel(|kernel| std::mem::take(&mut kernel.programs.has_news))
 }
@@ -54,7 +54,8 @@ pub fn kill_job(job: Job) {
     with_kernel(|kernel| kernel.kill_job(job));
 }
 
-/// Returns the calls that have failed with `ENOSYS` because programs can do without them.
+/// Returns the system calls that were answered with `ENOSYS` instead of being simulated, because
+/// programs can do without them.
 pub fn fallbacks() -> Vec<&'static str> {
     with_kernel(|kernel| kernel.programs.fallbacks.iter().copied().collect())
 }
@@ -64,13 +65,14 @@ pub fn has_seccomp_filter() -> bool {
     with_kernel(|kernel| kernel.programs.has_seccomp_filter)
 }
 
-/// Returns the calls that [`Config::unsimulated`](crate::Config) has failed, with their errors.
+/// Returns the unmodeled calls that have failed because [`Config::unsimulated`](crate::Config)
+/// lists them, each with the name of its error.
 pub fn assumptions() -> Vec<(String, &'static str)> {
     with_kernel(|kernel| kernel.assumptions.iter().cloned().collect())
 }
 
-/// Keeps the missing calls so far from halting the simulation. This is for a run that gives no
-/// verdict, and that a longer one will repeat.
+/// Forgets the unmodeled system calls that programs have made so far, so that they do not halt the
+/// simulation. Use this only in a run that gives no verdict, and that a longer run will repeat.
 pub fn forget_missing_calls() {
     with_kernel(|kernel| kernel.programs.missing = Default::default());
 }
@@ -89,7 +91,7 @@ pub fn last_output(machine: Id) -> Vec<String> {
     with_kernel(|kernel| kernel.programs.last_lines.get(&machine).cloned().unwrap_or_default())
 }
 
-/// Makes each later line of a program's output an [`interrupt`](super::interrupt).
+/// Makes each later line of a program's output trigger an [`interrupt`](super::interrupt).
 pub fn watch_output() {
     with_kernel(|kernel| kernel.triggers.watches_output = true);
 }

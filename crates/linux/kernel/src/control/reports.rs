@@ -1,7 +1,8 @@
 //! The special files through which programs talk to the harness.
 //!
-//! A line that a program writes to such a file becomes a [`Report`], and its thread waits until the
-//! harness has acknowledged that. So the harness can act at an exact point of the program.
+//! A line that a program writes to such a file becomes a [`Report`], and the writing thread blocks
+//! until the harness acknowledges the report. The harness, which drives the simulation, can thus
+//! act at an exact point in the program.
 
 use crate::host::with_kernel;
 use crate::id::Id;
@@ -23,7 +24,7 @@ pub fn tap(from: Id, to: Id) {
     with_kernel(|kernel| kernel.programs.reports.taps.insert((from, to)));
 }
 
-/// Sets what the read of a feed returns once it is acknowledged.
+/// Sets the bytes that a feed's pending read returns once `report` is acknowledged.
 pub fn answer(report: &Report, bytes: &[u8]) {
     with_kernel(|kernel| {
         kernel.programs.reports.answers.entry(report.machine).or_default().extend(bytes);
@@ -36,7 +37,7 @@ pub fn take_report(path: &str, from: Option<Id>) -> Option<Report> {
     with_kernel(|kernel| kernel.programs.reports.take(path, from))
 }
 
-/// Lets the write of a report return.
+/// Unblocks the thread that has made a report.
 pub fn acknowledge(report: &Report) {
     with_kernel(|kernel| kernel.acknowledge(report));
 }

@@ -21,7 +21,8 @@ pub fn connection_count() -> usize {
     with_kernel(|kernel| kernel.connection_count())
 }
 
-/// Returns the abandoned ones among the first `limit` TCP connections.
+/// Returns the *abandoned* connections among the first `limit` TCP connections: those that were
+/// accepted and are still open, although their other end has been closed.
 pub fn abandoned_connections(limit: usize) -> Vec<Abandoned> {
     with_kernel(|kernel| kernel.abandoned_connections(limit))
 }
@@ -31,7 +32,8 @@ pub fn http_links() -> Vec<HttpLink> {
     with_kernel(|kernel| kernel.http_links())
 }
 
-/// Returns the errors with which faults have answered HTTP requests, by their connections' numbers.
+/// Returns the error responses that faults have injected for HTTP requests, keyed by connection
+/// number.
 pub fn answers() -> node::Map<usize, Answer> {
     with_kernel(|kernel| kernel.answers())
 }

@@ -34,9 +34,9 @@ pub fn clear_schedule(machine: Id) -> bool {
 pub struct Preempted {
     /// The thread's machine.
     pub machine: Id,
-    /// What a [`Schedule`] lists to repeat it.
+    /// The entry with which a [`Schedule`] reproduces this preemption.
     pub preemption: Preemption,
-    /// The name of the thread's last system call. A thread's start has none.
+    /// The name of the thread's last system call, or `None` if the thread has just started.
     pub call: Option<String>,
     /// The file or the socket of that call.
     pub target: Option<String>,
@@ -91,7 +91,8 @@ pub fn is_idle(machine: Id) -> bool {
     })
 }
 
-/// Makes the next deadlock an [`interrupt`](super::interrupt), instead of the simulation's end.
+/// Makes the next deadlock trigger an [`interrupt`](super::interrupt) instead of ending the
+/// simulation.
 pub fn watch_for_deadlock() {
     with_kernel(|kernel| kernel.scheduler.deadlock = DeadlockWatch::Watching);
 }

@@ -21,7 +21,8 @@ pub fn arm_packet(trigger: PacketTrigger) {
     with_kernel(|kernel| kernel.triggers.packets.push(trigger));
 }
 
-/// Removes all triggers that have not fired, except for those that may hit the test's machine.
+/// Removes all faults that have not fired, and ends repeating HTTP errors. Keeps the cues that are
+/// not faults, and the connection faults that may affect the test's own machine.
 pub fn disarm() {
     with_kernel(|kernel| {
         kernel.triggers.armed = Vec::new();
@@ -32,7 +33,8 @@ pub fn disarm() {
     });
 }
 
-/// Removes the faults on connections that have not fired and may hit the test's machine.
+/// Removes the pending connection faults that [`disarm`] keeps: those that may affect the test's
+/// own machine.
 pub fn disarm_scripted() {
     with_kernel(|kernel| kernel.triggers.connections.retain(|fault| !fault.hits_test));
 }
@@ -46,8 +48,8 @@ pub fn disarm_stop(number: usize) -> bool {
     with_kernel(|kernel| kernel.triggers.armed.extract_if(.., is_match).count() > 0)
 }
 
-/// Returns whether a fault waits for a caller to give up: a [stall](crate::Response::Stall), or an
-/// error that repeats.
+/// Returns whether a fault is active that is meant to last until a caller gives up: a
+/// [stall](crate::Response::Stall), or an HTTP error that repeats for each retry.
 pub fn is_outlasting_caller() -> bool {
     with_kernel(|kernel| kernel.is_stalling() || kernel.is_repeating_error())
 }

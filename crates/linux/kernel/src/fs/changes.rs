@@ -1,4 +1,8 @@
-//! The changes that programs have made to the files of an image or of the host, as a disk image.
+//! Saves and restores programs' changes to the files of a container image or of the host.
+//!
+//! The changes are stored as an `Image`: a list of directory entries, each of which names its
+//! parent by index. A *top* is the root of the host's tree, of a container or of a volume. *Shared*
+//! files are those that no machine's disk image contains.
 
 use super::{Body, FileSystem, LONG_AGO, Mount, ROOT};
 use crate::disk::{Change, Content, ContentLog, Entry, Image, Pages, Write};
@@ -13,9 +17,9 @@ use std::sync::Arc;
 struct Walk<'a> {
     fs: &'a mut FileSystem,
     entries: Vec<Entry>,
-    /// The entry of each file, for its further hard links.
+    /// The index in `entries` of each file's first name, to which its other hard links refer.
     first_names: BTreeMap<Ino, usize>,
-    /// Whether it enters the other volumes of the same disk.
+    /// Whether the walk descends into other volumes on the same disk.
     crosses_volumes: bool,
 }
 
@@ -27,7 +31,8 @@ impl FileSystem {
         Image { entries: walk.entries, mode: None }
     }
 
-    /// Returns the changes that no disk's image has, below the names of their [`tops`](Self::tops).
+    /// Returns the changes to shared files. Each top-level entry is named after one of the
+    /// [`tops`](Self::tops).
     pub(super) fn shared_changes(&mut self) -> Image {
         let (tops, mut seen) = (self.tops(), node::Set::new());
         let mut walk = Walk::new(self, false);
@@ -70,16 +75,19 @@ impl<'a> Walk<'a> {
         Self { fs, entries: Vec::new(), first_names: BTreeMap::new(), crosses_volumes }
     }
 
-    /// Adds the entries of a directory that have changed. If it `is_new`, all have.
+    /// Adds the changed entries of a directory. If `is_new`, the directory itself is new, so all of
+    /// its entries count as changed.
     fn visit(&mut self, id: Ino, parent: Option<usize>, is_new: bool) {
         if is_new {
+            // Load the entries that are still only in the lower directory.
             self.fs.entries(id).ok();
         }
         let Ok(directory) = self.fs[id].directory() else { return };
         let entries = directory.entries.clone();
         let originals = if is_new { BTreeMap::new() } else { directory.imported.clone() };
         for (name, original) in &originals {
-            // A new directory must not be merged with the one that it replaces.
+            // Record a removal if the original entry is gone, or if a directory has replaced it. A
+            // restore would otherwise merge the new directory with the original.
             let current = entries.get(name).copied();
             if original.is_some()
                 && current != *original
@@ -98,6 +106,7 @@ impl<'a> Walk<'a> {
         }
     }
 
+    /// Adds an inode if it has changed, or if it is a directory with changes below it.
     fn add(&mut self, parent: Option<usize>, name: Vec<u8>, id: Ino, is_new: bool) {
         let (inode, index) = (&self.fs[id], self.entries.len());
         let has_changed = is_new || inode.changed != inode.created;
@@ -136,7 +145,8 @@ impl<'a> Walk<'a> {
 }
 
 impl Kernel {
-    /// Gives a container its image's files again, with these changes. All of them are durable.
+    /// Resets a container to the files of its image, and then applies `changes`. The result is
+    /// durable.
     pub(super) fn restore_changes(&mut self, machine: Id, container: ContainerId, changes: &Image) {
         self.recreate_container(container);
         let Some(root) = self.fs.disk_root(machine) else { return };
@@ -198,6 +208,8 @@ impl Kernel {
         top
     }
 
+    /// Applies one entry to `directory`. Returns its inode, or `None` if the entry is a removal or
+    /// cannot be restored. `earlier` has the inodes of the preceding entries, for hard links.
     fn restore_entry(
         &mut self,
         container: Option<ContainerId>,
@@ -213,7 +225,8 @@ impl Kernel {
                 return None;
             }
             (Content::Directory, Some(old)) if self.fs[old].is_directory() => old,
-            // The host's files are copied through links, as by `docker cp`.
+            // An entry without metadata was imported from the host. If its directory is a symbolic
+            // link here, follow the link, as `docker cp` does.
             (Content::Directory, Some(old))
                 if entry.metadata.is_none() && self.fs[old].is_symlink() =>
             {

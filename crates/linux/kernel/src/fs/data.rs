@@ -1,11 +1,12 @@
 //! Writes, syncs and power losses, which move data between the page cache and the disks.
 //!
-//! A write changes the file that programs see at once, and is appended to the file's log on its
-//! disk. Each change gets a [`Mark`], which is its position in the order of all changes. A sync
-//! makes the changes before its own mark durable, and a power loss decides the fate of the others.
+//! A write is visible to programs at once, and is also appended to the file's log of unsynced
+//! changes. Each change gets a [`Mark`], which is its position in the order of all changes. A sync
+//! makes the changes before its own mark durable, and a power loss decides which others survive.
 //!
-//! Faults affect only what a machine does on its *own* disk. Programs' stores through memory maps
-//! are not seen as they happen, so they are *collected* as writes when it matters.
+//! Faults affect only what a machine does on its *own* disk. The kernel cannot see stores through
+//! memory maps as they happen, so it *collects* them, by converting the changed pages to writes,
+//! before an operation such as a sync or a power loss.
 
 use super::sharing::FileChange;
 use super::{FileSystem, Mount, ROOT};
@@ -42,7 +43,7 @@ impl FileSystem {
         self.disk_of(inode).map(|disk| disk.profile).unwrap_or_default()
     }
 
-    /// Notes the rule by which a file's writes after `mark` were not synced.
+    /// Records `rule` as the reason why a sync has skipped a file's writes after `mark`.
     pub(crate) fn skip_sync(&mut self, inode: Ino, mark: Mark, rule: Rule) {
         if let Some(log) = self.disk_of(inode).and_then(|disk| disk.files.get_mut(&inode)) {
             log.skip(mark, rule);
@@ -61,7 +62,8 @@ impl FileSystem {
         faults.stalls_syncs
     }
 
-    /// Fails with `ENOSPC` if the inode is on the machine's own disk and the disk is full.
+    /// Fails with `ENOSPC` if the inode is on the machine's own disk, and that disk is full or has
+    /// injected write errors pending.
     pub(crate) fn check_space(&mut self, here: Id, inode: Ino) -> Result<(), Errno> {
         if !self.is_own(here, inode) {
             return Ok(());
@@ -81,7 +83,7 @@ impl FileSystem {
 }
 
 impl Kernel {
-    /// Changes a regular file, and records that in the log.
+    /// Checks a regular file's seals, applies a write, and records the write in the run's log.
     pub(crate) fn write_file(&mut self, here: Id, inode: Ino, write: Write) -> Result<(), Errno> {
         self.fs[inode].file()?.check_seals(&write)?;
         // As on Linux, a truncation or a hole first waits for the direct writes in flight.
@@ -210,9 +212,9 @@ impl Kernel {
 
     /// Ends a sync, and returns whether it succeeded.
     ///
-    /// A `doomed` sync has an injected error of its own, and always fails. A `fallible` one, whose
-    /// caller can report an error, also fails if the disk's `fail_next_sync` is set, and clears
-    /// that.
+    /// `doomed` means that an error was injected into this very call, so the sync always fails.
+    /// `fallible` means that the caller can report an error. Such a sync also fails if the disk's
+    /// `fail_next_sync` is set, and clears that flag.
     pub(crate) fn finish_sync(
         &mut self,
         here: Id,
@@ -269,7 +271,8 @@ impl Kernel {
         }
     }
 
-    /// Evicts clean pages of a file. That changes only those whose sync has failed.
+    /// Evicts clean pages of a file from the cache. This is visible only for pages whose sync has
+    /// failed: they revert to what is on the disk.
     fn evict_pages(&mut self, here: Id, inode: Ino, pages: Range<u64>) {
         if !self.fs.is_own(here, inode) || !self.fs.profile(inode).allows(Rule::Eviction) {
             return;
@@ -318,7 +321,7 @@ impl Kernel {
 
     /// Applies a power loss to a machine's disk, and returns the fate of each unsynced write.
     pub(crate) fn lose_unsynced(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
-        /// Keeps these draws apart from the machine's others.
+        /// Separates the random choices of a power loss from the machine's other random choices.
         const POWER_LOSS: u64 = u64::MAX;
         self.collect_disk_stores(machine);
         let key = mix(self.machines[machine.0].key(self.config.seed), POWER_LOSS);
@@ -361,13 +364,15 @@ impl Kernel {
 
 /// Returns what a write does to a file with these contents.
 fn classify(write: &Write, pages: &Pages) -> DiskChange {
-    /// Most stores keep two copies of a header at the start of a file.
+    /// The size of the region at the start of a file whose rewrites do not count as overwrites.
+    /// Most storage engines keep two copies of a header there.
     const HEADER: u64 = 2 * PAGE;
     let has_data = |offset| pages.read(offset, PAGE).iter().any(|byte| *byte != 0);
     match write {
         Write::Length(len) if has_data(*len) => DiskChange::Free,
         Write::Hole(_) => DiskChange::Free,
-        // A log may rewrite its last page, and may have zeros after it.
+        // Require data in the following page too. An append-only log may rewrite its last page,
+        // which is followed by zeros or nothing, and that does not count as an overwrite.
         Write::Data { offset, .. }
             if *offset >= HEADER && has_data(*offset) && has_data(offset + PAGE) =>
         {

@@ -7,7 +7,7 @@ use crate::scheduler::Channel;
 use crate::state::Kernel;
 use node::Map;
 
-/// The object that a lock is on. Each is one inode on Linux.
+/// The object that a lock is on. Each value corresponds to one inode on Linux.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Lockable {
     Inode(Ino),
@@ -122,7 +122,8 @@ impl Locks {
 }
 
 impl Kernel {
-    /// Returns the object that an open file's locks are on. One with `O_PATH` has none.
+    /// Returns the object that an open file's locks are on. Fails with `EBADF` for a file that was
+    /// opened with `O_PATH`.
     pub(crate) fn lockable(&mut self, id: FileId) -> Result<Lockable, Errno> {
         let file = self.descriptors.file(id)?;
         if file.flags & libc::O_PATH != 0 {

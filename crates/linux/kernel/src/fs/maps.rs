@@ -65,8 +65,10 @@ impl Locked {
         self.ranges.iter().any(|range| range.start < addresses.end && addresses.start < range.end)
     }
 
-    /// Locks or unlocks a range. An allocator may unmap memory while it holds its lock, so locking
-    /// leaves room for that to split ranges.
+    /// Locks or unlocks a range.
+    ///
+    /// Unlocking should not allocate, because an allocator may unmap memory while it holds its own
+    /// lock. Locking therefore reserves capacity for the ranges that a later unlock splits off.
     pub(crate) fn set(&mut self, addresses: Range<usize>, is_locked: bool) {
         for index in 0..self.ranges.len() {
             let Range { start, end } = self.ranges[index];
@@ -125,8 +127,8 @@ impl Kernel {
         self.fs.maps.files.iter().filter(move |map| map.overlaps(self.current(), &addresses))
     }
 
-    /// Replaces the maps in a range of addresses, by `new` or by nothing. This does not allocate if
-    /// there are none.
+    /// Removes the maps in a range of addresses, and adds `new` if it is given. This does not
+    /// allocate if there is nothing to remove or add.
     pub(crate) fn replace_maps(&mut self, addresses: Range<usize>, new: Option<Map>) {
         let (process, maps) = (self.current(), &mut self.fs.maps.files);
         let removed: Vec<_> =
@@ -164,11 +166,14 @@ impl Kernel {
         }
     }
 
+    /// Collects the stores made through a map that has been removed, and frees the file's mirror
+    /// (the in-memory file that its maps share) if that was the last map.
     fn unmapped(&mut self, map: &Map) {
         let last = !self.fs.maps.contains(map.inode);
-        // A comparison reads the whole file. Memory files have no disk to reach, and are read
-        // through their mirrors, so they need none until the last map goes. .NET maps and unmaps a
-        // part of one for each method that it compiles.
+        // Collecting stores compares the whole file, so avoid it where possible. A memory file, as
+        // from `memfd_create`, has no disk and is read through its mirror, so its stores are
+        // collected only when its last map is removed. This matters for .NET, which maps and unmaps
+        // part of such a file for each method that it compiles.
         let is_memory = self.fs[map.inode].mount == Mount::System;
         if last || map.shared && map.may_write && !is_memory {
             self.collect_stores(map.machine, map.inode);

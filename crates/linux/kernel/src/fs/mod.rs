@@ -52,7 +52,7 @@ const ROOT: Ino = Ino(0);
 /// The major device number of a container's mounts. The minor one is the [`VolumeId`].
 pub(crate) const VOLUME_MAJOR: u32 = 253;
 
-/// The time of everything that predates the simulation: 2025-01-01T00:00:00Z.
+/// The timestamp of files that predate the simulation: 2025-01-01T00:00:00Z.
 pub(crate) const LONG_AGO: Timespec = Timespec { seconds: 1_735_689_600, nanos: 0 };
 
 pub(crate) struct FileSystem {
@@ -69,7 +69,7 @@ pub(crate) struct FileSystem {
     settings: node::Map<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
-    /// What the run has learned from the host's files, if that is logged.
+    /// The host files that the run has observed, or `None` if they are not logged.
     reads: Option<reads::HostReads>,
     host: crate::os::files::Environment,
     /// The directory that holds the disks' mount points.
@@ -293,7 +293,8 @@ impl FileSystem {
     /// Notes that a machine has changed something that is not on its own disk.
     fn note_stray(&mut self, machine: Id, slot: &Slot) {
         let directory = &self[slot.directory];
-        // Containers share a volume on purpose.
+        // Writes to `/dev`, `/proc`, `/sys` or a container's volume are intended, so they are not
+        // stray.
         let is_meant = directory.mount == Mount::System || directory.volume != VolumeId::default();
         if machine != Id::TEST && !is_meant {
             self.stray_writes.insert((machine, OsString::from_vec(self.slot_path(slot)).into()));

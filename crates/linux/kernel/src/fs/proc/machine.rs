@@ -16,7 +16,8 @@ use std::net::{IpAddr, SocketAddr};
 const FIXED: [(&str, &str); 39] = [
     ("/proc/cmdline", "root=/dev/vda\n"),
     ("/proc/diskstats", " 254       0 vda 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n"),
-    // libselinux reads the mount table if this lists its file system, just as if this were absent.
+    // `selinuxfs` is listed so that libselinux goes on to read the mount table, as it does when
+    // `/proc/filesystems` is missing.
     ("/proc/filesystems", "nodev\tsysfs\nnodev\ttmpfs\nnodev\tproc\nnodev\tselinuxfs\n\text4\n"),
     (
         "/proc/net/dev",

@@ -1,7 +1,8 @@
 //! The directory of a process or a thread in `/proc`. Its figures for memory and I/O are fixed.
 //!
-//! The formats are those of `proc(5)`. Where a function takes a `thread`, `None` asks for the whole
-//! process, whose oldest live thread then supplies what only threads have. A zombie has none.
+//! The formats are those of `proc(5)`. Where a function takes a `thread`, `None` stands for the
+//! whole process. Per-thread fields then come from the process's oldest live thread. A zombie has
+//! no live thread.
 
 use super::{Node, TICK, directory, text};
 use crate::credentials::{Credentials, Ids};
@@ -151,8 +152,9 @@ impl Kernel {
         })
     }
 
-    /// Returns `smaps`, which has only what a fork shares with its parent, as one area. On arm64,
-    /// Redis does not start unless its fork has shared pages there.
+    /// Generates `smaps`. It lists one area of shared pages if the process is a fork that still
+    /// runs its parent's executable image, and is empty otherwise. On arm64, Redis does not start
+    /// unless its fork shows shared pages there.
     fn shared_pages(&self, process: &Process) -> String {
         let parent = self.programs.processes.get(&process.parent);
         if !parent.is_some_and(|parent| Arc::ptr_eq(&parent.image, &process.image)) {
@@ -206,6 +208,8 @@ impl Kernel {
         String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default()).into()
     }
 
+    /// Returns the `State` field of `status`. Here, a `thread` of `None` means that the process has
+    /// no live thread, and so is a zombie.
     fn state(&self, process: &Process, thread: Option<ThreadId>) -> &'static str {
         match thread.map(|thread| self.scheduler.threads[thread].status) {
             None => "Z (zombie)",
