@@ -39,6 +39,7 @@ struct Manifest {
     layers: Option<Vec<Descriptor>>,
 }
 
+/// A reference to a blob: an index, a manifest, a configuration or a layer.
 #[derive(Deserialize)]
 struct Descriptor {
     digest: Digest,
@@ -58,9 +59,11 @@ impl Descriptor {
         Some(self.annotations.as_ref()?.get("org.opencontainers.image.ref.name")?)
     }
 
-    /// Returns the level of the processor that the image needs, such as `v3`.
-    fn variant(&self) -> &str {
-        self.platform.as_ref().and_then(|platform| platform.variant.as_deref()).unwrap_or("v1")
+    /// Returns the level of the processor that the image needs, such as `v3`. A platform that names
+    /// none needs the lowest. Returns `None` if the descriptor has no platform.
+    fn variant(&self) -> Option<&str> {
+        let platform = self.platform.as_ref()?;
+        Some(platform.variant.as_deref().unwrap_or("v1"))
     }
 }
 
@@ -149,8 +152,13 @@ impl Search<'_> {
                 .as_ref()
                 .is_none_or(|platform| self.accepts(&platform.os, &platform.architecture))
         });
-        let lowest = all.iter().map(Descriptor::variant).min();
-        let kept = all.iter().filter(|manifest| Some(manifest.variant()) == lowest);
+
+        // A descriptor without a platform may be an image, an index or an artifact such as a
+        // signature. Only its blob can tell, so it is kept, but does not displace any variant.
+        let lowest = all.iter().filter_map(Descriptor::variant).min();
+        let kept = all
+            .iter()
+            .filter(|manifest| manifest.platform.is_none() || manifest.variant() == lowest);
         kept.map(|manifest| Location::Blob(manifest.digest.clone())).collect()
     }
 

@@ -184,6 +184,20 @@ fn nested_indexes_yield_the_amd64_image() {
 }
 
 #[test]
+fn an_artifact_without_a_platform_does_not_hide_an_image_with_a_variant() {
+    let fixture = Fixture::new();
+    let layout = fixture.path("layout");
+    let config = write_blob(&layout, "config.v1+json", "{}");
+    let artifact = write_blob(&layout, "manifest.v1+json", json!({"config": config}).to_string());
+    let mut image = for_platform(sample().write_manifest(&layout), "linux", "amd64");
+    image["platform"]["variant"] = json!("v2");
+
+    write_tag(&layout, "signed", write_index(&layout, &[artifact, image]));
+
+    assert_eq!(listing(fixture.load("oci:layout:signed")), SAMPLE);
+}
+
+#[test]
 fn other_platforms_are_refused() {
     for (key, value) in [("architecture", "arm64"), ("os", "windows")] {
         let mut image = sample();
