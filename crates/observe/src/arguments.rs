@@ -44,6 +44,9 @@ impl Default for Plan {
     }
 }
 
+/// The manual's name for [`Fault::Cut`]. Its released name, `cut`, is accepted too.
+const PARTITION: &str = "partition";
+
 /// A list of fault kinds.
 pub type Faults = Vec<Fault>;
 
@@ -69,7 +72,7 @@ impl Fault {
     pub const ALL: [Self; 6] =
         [Self::Crash, Self::Pause, Self::Cut, Self::Stall, Self::FailOver, Self::PowerLoss];
 
-    /// Returns the name used on the command line.
+    /// Returns the name used on the command line, which also accepts `partition` for `cut`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Crash => "crash",
@@ -92,16 +95,22 @@ impl FromStr for Fault {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let name = if name == "partition" { "cut" } else { name };
+        if name == PARTITION {
+            return Ok(Self::Cut);
+        }
+
         let found = Self::ALL.into_iter().find(|fault| fault.name() == name);
         found.ok_or_else(|| {
-            let all = Self::ALL.map(Self::name).join(", ");
-            let nearest = html_report::hints::suggestion(Self::ALL.map(Self::name), name);
+            let offered =
+                Self::ALL.map(|fault| if fault == Self::Cut { PARTITION } else { fault.name() });
+            let all = offered.join(", ");
+            let nearest = html_report::hints::suggestion(offered, name);
             format!("no fault of that name{nearest}; expected some of {all}, or none")
         })
     }
 }
 
+/// Parses a list such as `crash,pause`, or `none`.
 fn faults(text: &str) -> Result<Faults, String> {
     match text {
         "none" => Ok(Vec::new()),
@@ -109,6 +118,7 @@ fn faults(text: &str) -> Result<Faults, String> {
     }
 }
 
+/// Parses a positive duration. A number without a unit is in seconds.
 fn duration(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().map(|seconds: u32| Duration::from_secs(seconds.into()));
     let parsed =
@@ -116,6 +126,7 @@ fn duration(text: &str) -> Result<Duration, String> {
     parsed.ok_or_else(|| "expected a duration, such as 30s or 2m".to_owned())
 }
 
+/// Parses a decimal number, or a hexadecimal one after `0x`.
 fn seed(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x") {
         Some(digits) => u64::from_str_radix(digits, 16),
@@ -127,4 +138,10 @@ fn seed(text: &str) -> Result<u64, String> {
 #[test]
 fn partition_is_read_as_cut() {
     assert_eq!("partition".parse(), Ok(Fault::Cut));
+}
+
+#[test]
+fn an_unknown_fault_is_answered_with_the_documented_names() {
+    let error = "flood".parse::<Fault>().unwrap_err();
+    assert!(error.contains("crash, pause, partition, stall"), "{error}");
 }
