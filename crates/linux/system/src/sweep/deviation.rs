@@ -1,15 +1,19 @@
-//! Builds a swept case: a call's case without faults, plus one fault or hold at one of its steps.
+//! Builds a swept case: a call's case without faults, plus one *deviation*, such as a crash.
 //!
-//! A *step* is a message or a write of a server. A *hold* only delays it while another call runs,
-//! which exposes a race. Each is tied to its step by an *anchor*, such as "the second `send COMMIT`
-//! since call 1", because a time would miss the step after any edit of the code.
+//! Take a call `pay`, whose handler sends `UPDATE` and then `COMMIT` to a database:
+//!
+//! - A *step* is a message or a disk write of a server, such as that `COMMIT`. Most deviations
+//!   happen at one step.
+//! - A *hold* delays a step while another call, the *rival*, runs. That exposes a race.
+//! - An *anchor* ties a deviation to its step, as in "the second `send COMMIT` since call 1". A
+//!   fixed time would miss the step after any edit of the code.
+//! - The *heal* is the time at which all faults end.
 //!
 //! There is no case if the test does not allow the fault, or if another step has the same effect.
 //!
-//! The *rival* is the call that runs during a hold. With `[requests]`, the harness makes the calls:
-//! the swept call is a case's last, and the rival is added after it. Client programs make their
-//! own, so there the case has all their operations, and the rival is simply the next. `calls`
-//! decides which of those get faults.
+//! With `[requests]`, the harness makes the calls: the swept call is a case's last, and the rival
+//! is added after it. Client programs make their own calls. Their case already has all their
+//! operations, and the rival is the next of those.
 
 use super::calls::{TracedCall, call};
 use super::steps::Step;
@@ -25,9 +29,9 @@ use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
 
 /// How long a step is held while another call runs.
 const HOLD: Duration = Duration::from_millis(500);
-/// The same for client programs that need not tolerate pauses.
+/// How long a step is held if the test's client programs need not tolerate pauses.
 const SHORT_HOLD: Duration = Duration::from_millis(50);
-/// The longest wait for a sender to give up. A request's command is killed after as long.
+/// The longest wait for a sender to give up. It equals the time limit of a request's command.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a machine is down.
 const DOWN: Duration = Duration::from_millis(200);
@@ -44,20 +48,21 @@ const RIVAL_CLIENT: u16 = 1;
 /// How long after the start of a hold the rival starts.
 const RIVAL_DELAY: Duration = Duration::from_millis(1);
 
-/// What happens at a step.
+/// The one way in which a swept case differs from the call's run without faults.
+///
+/// The `usize` in a variant identifies the rival, by its index in [`Requests::list`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Deviation {
     /// A second copy of the request follows the first. This needs no step.
     Retry,
-    /// The request with this index starts at the same time, and threads are often preempted. This
-    /// needs no step either, and so finds a race within one process. In place of a step, the index
-    /// numbers the attempts, which differ in their seeds.
+    /// The rival starts at the same time as the request, and threads are often preempted. This
+    /// needs no step either, and so finds a race within one process.
     Together(usize),
     /// The step waits while a second copy runs, as after a double click.
     Duplicate,
-    /// The step waits while the request with this index runs, or else the clients' next operation.
+    /// The step waits while the rival runs. With `None`, that is the client programs' next call.
     Hold(Option<usize>),
-    /// The same for a store's reply, which its caller will put in a cache.
+    /// A store's reply waits while the rival runs. Its receiver may then cache stale data.
     HoldReply(usize),
     /// The step waits until the state has settled, and then while a second copy runs. By then, a
     /// lock of the first copy may have expired.
@@ -68,8 +73,8 @@ pub(crate) enum Deviation {
     Timeout,
     /// The step's connection is reset.
     Reset,
-    /// A reply's connection is closed instead. Libraries tell that from a reset: many take it for a
-    /// stale connection of their pool, and silently send the request again.
+    /// A reply is lost, and its connection is closed normally. Unlike after a reset, many libraries
+    /// then assume a stale connection in their pool, and silently send the request again.
     Close,
     /// One HTTP message is replaced by an error. A reply gets 503, so a retry meets the first
     /// attempt's effect. A request gets 429, which a caller may take for a lasting refusal.
@@ -81,57 +86,134 @@ pub(crate) enum Deviation {
     IdleReset,
     /// The step's machine crashes before it.
     Crash,
-    /// The same, and it stays down until the state has settled. That outlasts most retries.
+    /// The step's machine crashes before it, and stays down until the state has settled. That
+    /// outlasts most retries.
     Outage,
     /// After the step, its machine loses all that is not durable. If the test allows no power
     /// loss, a crash at least loses what was only in memory.
     PowerLoss,
-    /// The same happens to this other machine, which has stored the request's data.
+    /// Like `PowerLoss`, but for this other machine, which has stored the request's data.
     StoreLoss(NodeId),
 }
 
-/// Returns the case with a deviation at the call's step with this index, if there is one.
+/// What distinguishes the cases with the same call and the same deviation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Placement {
+    /// The deviation follows the whole call, so there is only one case. This is for `Retry`.
+    AfterCall,
+    /// The number of an attempt to race by preemptions, from 0. This is for `Together`.
+    Attempt(usize),
+    /// An index into the call's steps. This is for all other deviations.
+    Step(usize),
+}
+
+/// Builds the case in which a call has this deviation, or returns `None` if there is no such case.
 pub(crate) fn case(
     service: &Service,
     traced: &TracedCall,
     deviation: Deviation,
-    index: usize,
+    placement: Placement,
 ) -> Option<ServiceCase> {
     let requests = service.options().requests;
-    let mut case = with_calls(traced, deviation, requests)?;
-
-    // Copies in a row are a serial run, so they can fail only if the request claims idempotence.
-    // Copies that overlap are worth trying for any request.
-    if deviation == Deviation::Retry {
-        return (traced.repeatable.is_some() && index == 0).then_some(case);
-    }
-
-    if let Deviation::Together(_) = deviation {
-        case.calls.last_mut()?.at = traced.call.at;
-        // Every other attempt has long preemptions, in which a whole request can be served.
-        let is_slow = index % 2 == 1;
-        for node in &mut case.nodes {
-            node.preempt_often(is_slow);
-        }
-        return (index < ATTEMPTS_TOGETHER).then_some(case);
-    }
-
-    let step = traced.steps.get(index)?;
-    if step.peer().is_none() && !service.sweeps_disk(case.nodes.get(step.effect.node.index())?) {
+    if !applies(deviation, traced, requests) {
         return None;
     }
 
-    // A fault after a message must follow all of it: a head without its body acknowledges nothing.
+    let mut case = traced.case.clone();
+    if let Some(name) = requests.and_then(|requests| rival(deviation, traced, requests)) {
+        case.calls.push(call(traced.call.id + 1, traced.case.heal_at, RIVAL_CLIENT, name));
+    }
+
+    match (deviation, placement) {
+        // Two copies in a row are a serial run, which can fail only if the request must be
+        // idempotent. Copies that overlap, as in `Duplicate`, are worth trying for any request.
+        (Deviation::Retry, Placement::AfterCall) => traced.repeatable.is_some().then_some(case),
+        (Deviation::Together(_), Placement::Attempt(attempt)) => {
+            start_together(case, traced, attempt)
+        }
+        (_, Placement::Step(index)) => deviate_at_step(service, traced, case, deviation, index),
+        _ => None,
+    }
+}
+
+/// Returns whether a deviation is tried for a call. `requests` is `None` for client programs.
+fn applies(deviation: Deviation, traced: &TracedCall, requests: Option<&Requests>) -> bool {
+    match deviation {
+        // These add a rival, and the harness can add calls only with `[requests]`.
+        Deviation::Retry | Deviation::Together(_) | Deviation::HoldReply(_) => requests.is_some(),
+        Deviation::Duplicate | Deviation::Stall if requests.is_some() => true,
+        // A request that races with itself is already covered by `Duplicate`.
+        Deviation::Hold(Some(other)) => {
+            requests.is_some_and(|requests| requests.list[other].name != traced.name)
+        }
+        Deviation::Hold(None) => requests.is_none(),
+        // The others are faults, which `calls` gives to only some calls of client programs.
+        _ => traced.gets_faults,
+    }
+}
+
+/// Returns the name of the request that a deviation adds as its rival, if it has one.
+fn rival<'a>(
+    deviation: Deviation,
+    traced: &'a TracedCall,
+    requests: &'a Requests,
+) -> Option<&'a str> {
+    match deviation {
+        Deviation::Retry | Deviation::Duplicate | Deviation::Stall => Some(traced.name.as_str()),
+        Deviation::Together(other) | Deviation::HoldReply(other) | Deviation::Hold(Some(other)) => {
+            Some(requests.list[other].name.as_str())
+        }
+        _ => None,
+    }
+}
+
+/// Starts the rival, which is the case's last call, together with the swept call. Returns `None` if
+/// `attempt` is beyond the limit.
+fn start_together(
+    mut case: ServiceCase,
+    traced: &TracedCall,
+    attempt: usize,
+) -> Option<ServiceCase> {
+    if attempt >= ATTEMPTS_TOGETHER {
+        return None;
+    }
+    case.calls.last_mut()?.at = traced.call.at;
+
+    // Every other attempt has long preemptions, in which a whole request can be served.
+    let is_slow = attempt % 2 == 1;
+    for node in &mut case.nodes {
+        node.preempt_often(is_slow);
+    }
+    Some(case)
+}
+
+/// Adds a deviation to `case`, at the call's step with this index.
+fn deviate_at_step(
+    service: &Service,
+    traced: &TracedCall,
+    case: ServiceCase,
+    deviation: Deviation,
+    index: usize,
+) -> Option<ServiceCase> {
+    let requests = service.options().requests;
+    let step = traced.steps.get(index)?;
+    let is_disk_write = step.peer().is_none();
+    if is_disk_write && !service.sweeps_disk(case.nodes.get(step.effect.node.index())?) {
+        return None;
+    }
+
+    // A message may take several sends, and a fault after it must follow the last one. An HTTP
+    // reply's head without its body acknowledges nothing.
     let follows_step =
         matches!(deviation, Deviation::PowerLoss | Deviation::StoreLoss(_) | Deviation::IdleReset);
     let step = if follows_step { &step.at_end() } else { step };
 
     let mut builder = Builder { service, traced, step, index, case, anchors: Vec::new() };
     let length = match deviation {
+        // These have other placements, so there is no case at a step.
+        Deviation::Retry | Deviation::Together(_) => None,
         Deviation::Duplicate if requests.is_none() => builder.duplicate(),
-        Deviation::Retry | Deviation::Together(_) | Deviation::Duplicate | Deviation::Hold(_) => {
-            builder.overtake(Duration::ZERO)
-        }
+        Deviation::Duplicate | Deviation::Hold(_) => builder.overtake(Duration::ZERO),
         Deviation::HoldReply(_) => builder.overtake_reply(),
         Deviation::Stall => builder.stall(requests?.wait),
         Deviation::Timeout => builder.time_out(requests?.wait),
@@ -139,7 +221,7 @@ pub(crate) fn case(
         Deviation::Close if step.is_reply() => {
             builder.break_connection(Breakage::Close, Duration::ZERO)
         }
-        // A lost request is safe to repeat, however it was lost.
+        // A lost request has had no effect, so a library that silently repeats it does no harm.
         Deviation::Close => None,
         Deviation::ErrorReply if step.is_reply() => {
             builder.answer(ErrorStatus::UNAVAILABLE, NO_REPEATS)
@@ -161,40 +243,8 @@ pub(crate) fn case(
     Some(builder.finish(length + MARGIN))
 }
 
-/// Returns the call's case with all calls that a deviation needs, unless it does not apply.
-fn with_calls(
-    traced: &TracedCall,
-    deviation: Deviation,
-    requests: Option<&Requests>,
-) -> Option<ServiceCase> {
-    let rival = match (deviation, requests) {
-        (Deviation::Retry | Deviation::Duplicate | Deviation::Stall, Some(_)) => Some(&traced.name),
-        (Deviation::Together(other) | Deviation::HoldReply(other), _) => {
-            Some(&requests?.list[other].name)
-        }
-        // A request that races with itself is `Duplicate`.
-        (Deviation::Hold(Some(other)), Some(Requests { list, .. }))
-            if list[other].name != traced.name =>
-        {
-            Some(&list[other].name)
-        }
-        // The clients' next operation is in the case already.
-        (Deviation::Hold(None), None) => None,
-        (Deviation::Hold(_) | Deviation::Retry, _) => return None,
-        // The others need no rival, but apply only to the calls that were chosen for faults.
-        _ if traced.gets_faults => None,
-        _ => return None,
-    };
-
-    let mut case = traced.case.clone();
-    if let Some(name) = rival {
-        case.calls.push(call(traced.call.id + 1, traced.case.heal_at, RIVAL_CLIENT, name));
-    }
-    Some(case)
-}
-
-/// A case in the making. Each method that adds a deviation returns how long that lasts, or `None`
-/// if the case should be dropped.
+/// A case that is getting a deviation at one step. Each method that adds a deviation returns how
+/// long that lasts, or `None` if the case should be dropped.
 struct Builder<'a> {
     service: &'a Service,
     traced: &'a TracedCall,
@@ -211,6 +261,7 @@ impl Builder<'_> {
         Duration::from_nanos(self.step.effect.at)
     }
 
+    /// Returns whether a machine is a server on which the test allows a kind of fault.
     fn allows(&self, node: NodeId, kind: impl Into<AnyKind> + Copy) -> bool {
         let server = self.case.nodes.get(node.index());
         server.is_some_and(|server| self.service.allows_fault(server, kind))
@@ -234,7 +285,8 @@ impl Builder<'_> {
         self.anchor(None, edge, length);
     }
 
-    /// Adds an anchor that `places` a fault or a call `delay` after the step.
+    /// Adds an anchor at the step. It starts the fault or the call in `places`, `delay` after the
+    /// step. Without one, it holds the step itself for `delay`.
     fn anchor(&mut self, places: Option<Origin>, edge: Edge, delay: Duration) {
         let TracedCall { name, steps, call, .. } = self.traced;
         let Step { effect, nth, text, .. } = self.step;
@@ -263,25 +315,26 @@ impl Builder<'_> {
         let is_long = self.service.options().requests.is_some() || self.may_pause();
         let length = wait + if is_long { HOLD } else { SHORT_HOLD };
 
-        // A message is held on its way, so that its thread can serve the other call meanwhile.
+        // A message is held in the network, so that the sending thread can serve the rival.
         let edge = if self.step.peer().is_some() { Edge::During } else { Edge::Before };
         self.anchor_hold(edge, length);
         Some(length)
     }
 
-    /// Holds the step, and starts the next call after `wait`.
+    /// Holds the step, and starts the rival after `wait`.
     fn overtake(&mut self, wait: Duration) -> Option<Duration> {
         let length = self.hold(wait)?;
         self.start_rival(wait).and(Some(length))
     }
 
-    /// Holds a reply on its way, and starts the next call.
+    /// Holds a reply in the network, and starts the rival.
     fn overtake_reply(&mut self) -> Option<Duration> {
         self.anchor_hold(Edge::During, HOLD);
         self.start_rival(Duration::ZERO).and(Some(HOLD))
     }
 
-    /// Starts the next call this long after the step.
+    /// Starts the rival, which is the case's next call, `wait` after the step. Returns `None` if no
+    /// call can be the rival.
     fn start_rival(&mut self, wait: Duration) -> Option<()> {
         // A client makes one call at a time, so it cannot overtake itself.
         let held = &self.traced.call;
@@ -291,9 +344,9 @@ impl Builder<'_> {
         }
         self.anchor(Some(Origin::Call(next.id)), Edge::Before, wait + RIVAL_DELAY);
 
-        // A call waits for its anchor only from its own time on, and only for so long. The step
-        // should fall in the middle of that window. Calls with the same time are one turn of a
-        // client, so they move together.
+        // A call waits for its anchor from its own time on, for at most `LONGEST_WAIT`. So the
+        // rival is rescheduled to put its start in the middle of that window. Calls with the same
+        // time are one turn of a client, and move together.
         let due = (self.step_time() + wait).saturating_sub(LONGEST_WAIT / 2).max(held.at);
         for call in self.case.calls.iter_mut().filter(|call| call.at == next.at) {
             call.at = due;
@@ -306,8 +359,8 @@ impl Builder<'_> {
         if self.may_pause() { self.overtake(wait) } else { None }
     }
 
-    /// Holds a message until its sender gives up, and then for `wait`. Only the run can tell how
-    /// long that takes, so it postpones the heal itself.
+    /// Holds a message until its sender gives up, and then for `wait`. The result is only `wait`:
+    /// the sender's timeout is not known here, so the run postpones the heal by that itself.
     fn time_out(&mut self, wait: Duration) -> Option<Duration> {
         // The sender of a reply waits for nothing, so it has no timeout.
         if self.step.peer().is_none() || self.step.is_reply() || !self.may_pause() {
@@ -332,7 +385,7 @@ impl Builder<'_> {
         self.hold(Duration::ZERO)
     }
 
-    /// Replaces an HTTP message by an error. The run postpones the heal while that repeats.
+    /// Replaces an HTTP message by an error. The run postpones the heal during its `repeats`.
     fn answer(&mut self, status: ErrorStatus, repeats: u8) -> Option<Duration> {
         if !self.step.is_answerable() {
             return None;
@@ -349,8 +402,9 @@ impl Builder<'_> {
             return None;
         }
 
-        // A caller that goes on at once meets the reset in its next statement, which is `Reset`.
-        // The reply takes one latency, and even the shortest call to another machine two more.
+        // The time from sending the reply to sending the next request is one latency if the caller
+        // continues at once, and at least three if it first calls another machine. A threshold of
+        // two separates those. The former needs no case, because `Reset` of that request covers it.
         let latency = self.case.network.fastest;
         if Duration::from_nanos(next.effect.at - self.step.effect.at) < 2 * latency {
             return None;
@@ -359,7 +413,8 @@ impl Builder<'_> {
         self.break_connection(Breakage::Reset, latency / 2)
     }
 
-    /// Breaks the connection of a message, this long after it is sent. At once, it is lost.
+    /// Breaks the connection of a message, `delay` after it is sent. With no delay, the message
+    /// itself is lost.
     fn break_connection(&mut self, breakage: Breakage, delay: Duration) -> Option<Duration> {
         let node = self.step.peer().and(self.end_that_allows(breakage.kind()))?;
         let phase = if self.step.is_reply() { Phase::Reply { bytes: 0 } } else { Phase::Request };
@@ -382,8 +437,8 @@ impl Builder<'_> {
         self.stop(self.step.effect.node, Edge::Before, &[FaultKind::Crash], down)
     }
 
-    /// Stops a machine after its last message or its last write. Only those can leave a promise
-    /// that is not kept, such as a 200 for an order that was never synced.
+    /// Stops a machine after the step, if that is its last message or its last write. By then it
+    /// may have acknowledged data that is not durable, as with a 200 for an unsynced order.
     fn power_loss(&mut self) -> Option<Duration> {
         let is_alike = |later: &Step| {
             later.effect.node == self.step.effect.node
@@ -396,7 +451,8 @@ impl Builder<'_> {
         self.stop(self.step.effect.node, Edge::After, &LOSSES, DOWN)
     }
 
-    /// Stops a machine at the step, with the first of these kinds that it allows.
+    /// Stops a machine at the step, with the first of these kinds that it allows. The fault lasts
+    /// for `down`, and then until the machine has started again.
     fn stop(
         &mut self,
         node: NodeId,
@@ -418,8 +474,9 @@ impl Builder<'_> {
         Some(down + self.service.start_time(&self.case.nodes[node.index()]))
     }
 
-    /// Heals this long after the step, and postpones the clients' later operations as much, so that
-    /// they still run one at a time, and check the system after the fault.
+    /// Returns the case, with its heal `length` after the step. The later operations of client
+    /// programs are postponed by `length` too, so that they still run one at a time, and check the
+    /// system after the fault.
     fn finish(mut self, length: Duration) -> ServiceCase {
         let at = self.step_time();
         if self.service.options().requests.is_none() {

@@ -6,14 +6,16 @@
 //! cases come from that plan, and which stay random.
 //!
 //! The plan depends only on runs without faults, so every shard and every rerun makes the same one.
-//! A case's seed is its position in the plan.
+//! A case from the plan is *swept*, and its seed encodes its position there. A *hold* is a
+//! deviation that delays a step while another call runs.
 //!
 //! - `calls`: the calls to sweep, traced in runs without faults
 //! - `steps`: the steps of one call
 //! - `deviation`: the case for one step
 //! - `plan`: the order of all cases
 //!
-//! A journey has its own plan, which `requests::journey_sweep` builds from these parts.
+//! A *journey*, the recorded requests of a user's script, has its own plan, which
+//! `requests::journey_sweep` builds from these parts.
 
 pub(crate) mod calls;
 pub(crate) mod deviation;
@@ -58,6 +60,7 @@ impl SystemSweep {
         Self { engine, judge, mix, plan: OnceLock::new() }
     }
 
+    /// Returns the plan. The first call makes the runs without faults that it needs.
     fn plan(&self, service: &Service) -> &Plan {
         self.plan.get_or_init(|| {
             let calls = match &self.judge {
@@ -82,7 +85,10 @@ impl Sweep for SystemSweep {
         self.plan.get().map_or(&[], |plan| &plan.unswept)
     }
 
-    /// Returns the seed of a swept case, or as the error its index among the random cases.
+    /// Returns the seed of the campaign's case with this index, if that case is swept.
+    ///
+    /// # Errors
+    /// If the case is random, returns how many random cases precede it.
     fn seed(&self, service: &Service, index: u64) -> Result<Seed, u64> {
         let mix = self.mix;
         if index < mix.lead {
@@ -107,7 +113,8 @@ impl Sweep for SystemSweep {
         Some(ServiceCase { seed, ..case })
     }
 
-    /// After an edit, a saved case may pass only because its bug has moved to another step.
+    /// Returns a saved case's deviation at every step that its call has now. After an edit, the
+    /// saved case may pass only because its bug has moved to another step.
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase> {
         // Only `[requests]` names its calls, so only there can we find the same ones again.
         if self.judge.is_none() {
@@ -133,7 +140,8 @@ pub(crate) fn most_similar(
     let mut similar = planned();
     similar.retain(|case| Outline::of(case) == outline);
 
-    // Only some may be tried, so start with the same machine, and there with the same label.
+    // The caller may try only the first few. So steps on the saved step's machine come first, and
+    // among them those that do the same, such as `send COMMIT`.
     similar.sort_by_key(|case| {
         let step = step_of(case)?;
         Some((step.machine != saved_step.machine, step.does != saved_step.does))
@@ -148,7 +156,7 @@ struct Outline {
     fault_kind: Option<FaultKind>,
     fault_length: Option<Duration>,
     breakage: Option<Breakage>,
-    /// What its first anchor places, which is nothing for a hold.
+    /// The fault or the call that its first anchor ties to the step. `None` for a hold.
     anchored: Option<Origin>,
     /// That anchor's delay, which is the length of a hold.
     delay: Option<Duration>,
@@ -170,7 +178,8 @@ impl Outline {
     }
 }
 
-/// Undoes the shrinking of an error's repeats.
+/// Restores the planned `repeats` of a lasting error. The shrinker lowers them in a saved case,
+/// which would then match no planned one.
 fn as_planned(breakage: Breakage) -> Breakage {
     match breakage {
         Breakage::Answer { status, repeats: 1.. } => {
@@ -185,20 +194,21 @@ fn as_planned(breakage: Breakage) -> Breakage {
 struct Mix {
     /// The number of random cases at its start.
     lead: u64,
-    /// After those, so many swept cases and so many random ones follow each other in turn.
+    /// The number of swept cases in a row. After the lead, streaks and gaps alternate.
     streak: u64,
+    /// The number of random cases between two streaks.
     gap: u64,
 }
 
 impl Mix {
-    /// Swept, swept, random, and so on.
+    /// For `[requests]`: swept, swept, random, and so on.
     const REQUESTS: Self = Self { lead: 0, streak: 2, gap: 1 };
 
-    /// Random cases of client programs have many operations, so they keep a larger share. A very
-    /// short campaign of them does not repay the planning.
+    /// For client programs, whose random cases have many operations and so keep a larger share. The
+    /// lead spares a very short campaign the cost of planning.
     const CLIENTS: Self = Self { lead: 4, streak: 1, gap: 1 };
 
-    /// A cluster is built to survive the single short faults of the sweep.
+    /// For a cluster. It is built to survive a single short fault, so few of its cases are swept.
     const CLUSTER: Self = Self { lead: 16, streak: 1, gap: 7 };
 
     /// Returns how many cases before this index are swept, if the plan never ends.

@@ -1,11 +1,14 @@
 //! Puts the cases of a sweep in order.
 //!
-//! There is a case for each traced call, each *deviation* (a fault or a hold) and each *step*
-//! of that call. Most campaigns run only the first few of them, so every prefix of the plan should
-//! be a fair sample: deviations and calls take turns, and steps are spread over the whole call.
+//! There is a case for each traced call, each *step* of it (a message or a disk write), and each
+//! *deviation* there: a fault, or a *hold*, which delays the step while another call runs.
+//!
+//! Most campaigns run only the first few cases, so every prefix of the plan should be a fair
+//! sample. Deviations and calls therefore take turns, and steps are spread over the whole call. For
+//! example, `add` and `pay` each get a crash at one step before either gets a crash at a second.
 
 use super::calls::{TracedCall, TracedCalls};
-use super::deviation::{self, Deviation};
+use super::deviation::{self, Deviation, Placement};
 use service::Service;
 use service::scenario::ServiceCase;
 
@@ -17,16 +20,17 @@ pub(super) struct Plan {
     pub(super) unswept: Vec<String>,
 }
 
+/// The arguments from which a case is built when it runs.
 #[derive(Clone, Copy)]
 struct PlannedCase {
     /// An index into the plan's calls.
     traced: usize,
     deviation: Deviation,
-    /// An index into that call's steps.
-    step: usize,
+    placement: Placement,
 }
 
 impl Plan {
+    /// Plans all cases of the traced calls.
     pub(super) fn new(
         service: &Service,
         TracedCalls { list: calls, unswept }: TracedCalls,
@@ -36,8 +40,8 @@ impl Plan {
             Reset, Retry, Stall, Timeout,
         };
 
-        // All holds share one turn. There is one for each request, and they would otherwise crowd
-        // out the faults.
+        // Each group in `turns` contributes one case in turn. There is a hold for each request, so
+        // all holds form one group, or they would crowd out the faults.
         let holds = match service.options().requests {
             Some(requests) => (0..requests.list.len()).map(|other| Hold(Some(other))).collect(),
             None => vec![Hold(None)],
@@ -66,7 +70,7 @@ impl Plan {
     /// Builds the case at a position, unless the plan is shorter.
     pub(super) fn case(&self, service: &Service, position: u64) -> Option<ServiceCase> {
         let planned = self.cases.get(position as usize)?;
-        deviation::case(service, &self.calls[planned.traced], planned.deviation, planned.step)
+        deviation::case(service, &self.calls[planned.traced], planned.deviation, planned.placement)
     }
 }
 
@@ -79,28 +83,40 @@ fn cases_with(
     let mut lists = Vec::new();
     for &deviation in deviations {
         for (index, traced) in calls.iter().enumerate() {
-            let steps = ordered_steps(service, traced, deviation).into_iter();
-            lists.push(steps.map(|step| PlannedCase { traced: index, deviation, step }).collect());
+            let placements = ordered_placements(service, traced, deviation).into_iter();
+            let plan = |placement| PlannedCase { traced: index, deviation, placement };
+            lists.push(placements.map(plan).collect());
         }
     }
 
     interleave(&lists)
 }
 
-/// Returns the indices of the steps at which a deviation is possible, the most promising first.
-pub(crate) fn ordered_steps(
+/// Returns the placements at which a call has a case with this deviation, the most promising first.
+pub(crate) fn ordered_placements(
     service: &Service,
     traced: &TracedCall,
     deviation: Deviation,
-) -> Vec<usize> {
-    // A retry needs no step, so even a call without any has the index 0.
-    let indices = 0..traced.steps.len().max(1);
-    let possible =
-        indices.filter(|index| deviation::case(service, traced, deviation, *index).is_some());
+) -> Vec<Placement> {
+    let has_case = |placement| deviation::case(service, traced, deviation, placement).is_some();
+    let place: fn(usize) -> Placement = match deviation {
+        Deviation::Retry if has_case(Placement::AfterCall) => return vec![Placement::AfterCall],
+        Deviation::Retry => return Vec::new(),
+        Deviation::Together(_) => Placement::Attempt,
+        _ => Placement::Step,
+    };
 
-    // Bugs cluster around commits, so the few steps near a sync get every other turn.
-    let (mut near_sync, others): (Vec<_>, Vec<_>) =
-        possible.partition(|index| traced.steps.get(*index).is_some_and(|step| step.is_near_sync));
+    // Attempts are counted and ordered as steps are, but even a call without steps gets one.
+    let indices = 0..traced.steps.len().max(1);
+    let possible: Vec<usize> = indices.filter(|index| has_case(place(*index))).collect();
+    order_steps(traced, deviation, possible).into_iter().map(place).collect()
+}
+
+/// Orders indices of a call's steps, the most promising first.
+fn order_steps(traced: &TracedCall, deviation: Deviation, indices: Vec<usize>) -> Vec<usize> {
+    let is_near_sync =
+        |index: &usize| traced.steps.get(*index).is_some_and(|step| step.is_near_sync);
+    let (mut near_sync, others): (Vec<_>, Vec<_>) = indices.into_iter().partition(is_near_sync);
 
     // These two make a caller repeat a write. That matters most for its commit, which comes last.
     if matches!(deviation, Deviation::Close | Deviation::ErrorReply) {
@@ -108,6 +124,7 @@ pub(crate) fn ordered_steps(
         return [near_sync, bisect(&others)].concat();
     }
 
+    // Bugs cluster around commits, so the few steps near a sync get every other turn.
     interleave(&[bisect(&near_sync), bisect(&others)])
 }
 
@@ -122,8 +139,8 @@ fn interleave<T: Copy>(lists: &[Vec<T>]) -> Vec<T> {
     items
 }
 
-/// Orders items by bisection: the middle, the quarters, and so on. A bug's window often spans
-/// several steps, and this order soon has one in every long window.
+/// Orders items by bisection: the middle, the quarters, and so on. A bug often shows at any of
+/// several consecutive steps, and this order soon tries one step of every long range.
 fn bisect(items: &[usize]) -> Vec<usize> {
     let (early, [middle, late @ ..]) = items.split_at(items.len() / 2) else {
         return Vec::new();

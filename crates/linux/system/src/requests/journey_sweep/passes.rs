@@ -19,8 +19,8 @@
 use super::footprint;
 use super::scenes::{Partner, Scene, Write, journey};
 use crate::sweep::calls::TracedCall;
-use crate::sweep::deviation::{self, ATTEMPTS_TOGETHER, Deviation};
-use crate::sweep::plan::ordered_steps;
+use crate::sweep::deviation::{self, ATTEMPTS_TOGETHER, Deviation, Placement};
+use crate::sweep::plan::ordered_placements;
 use crate::sweep::steps;
 use Deviation::{
     Close, Crash, Duplicate, ErrorReply, Hold, IdleReset, LastingError, Outage, PowerLoss, Reset,
@@ -33,7 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The most pairs of different writes in the first pass. Seventeen writes have fewer.
+/// The most pairs of different writes in the first pass. All 136 pairs of 17 writes fit.
 const MAX_PAIRS: usize = 150;
 /// The most commits of one write in the first pass. An import may commit each of its rows.
 pub(super) const MAX_COMMITS: usize = 12;
@@ -62,8 +62,9 @@ pub(super) struct Pairs {
 impl Pairs {
     /// Ranks all pairs, and gives the first pass the best of them.
     ///
-    /// Each combination of two kinds of writes gets one pair before any gets a second. Within that,
-    /// neighbors come first, because a script usually stays with one item for a while.
+    /// Each combination of two kinds of writes gets one pair before any gets a second. Among pairs
+    /// of equal rank, writes that are close in the script come first: a script usually stays with
+    /// one item for a while, so those are the likeliest to share data.
     pub(super) fn new(writes: &[Request]) -> Self {
         let mut counts = BTreeMap::<_, usize>::new();
         let mut ranked = Vec::new();
@@ -92,31 +93,10 @@ pub(super) struct PlannedCase {
     placement: Placement,
 }
 
-/// What distinguishes the cases with the same write and the same deviation.
-#[derive(Clone, Copy)]
-enum Placement {
-    /// The deviation follows the whole write, so there is only one case. This is for [`Retry`].
-    AfterWrite,
-    /// The number of an attempt to race by preemptions. This is for [`Together`].
-    Attempt(usize),
-    /// An index into the write's steps. This is for all other deviations.
-    Step(usize),
-}
-
-impl Placement {
-    /// Returns the index that [`deviation::case`] takes.
-    fn index(self) -> usize {
-        match self {
-            Self::AfterWrite => 0,
-            Self::Attempt(index) | Self::Step(index) => index,
-        }
-    }
-}
-
 impl PlannedCase {
     /// Builds the case, unless the deviation does not apply or the test does not allow it.
     pub(super) fn build(&self, service: &Service) -> Option<ServiceCase> {
-        deviation::case(service, &self.traced, self.deviation, self.placement.index())
+        deviation::case(service, &self.traced, self.deviation, self.placement)
     }
 }
 
@@ -148,8 +128,8 @@ pub(super) fn plan_remaining_alone(service: &Service, scene: &Scene) -> Vec<Plan
     cases
 }
 
-/// Plans one retry, one race with a copy and one fault for a write that is not visible. Only its
-/// replies and a lock that it leaves behind can show a bug, so it gets no more.
+/// Plans one retry, one race with a copy and one fault for a write that is not visible. It gets no
+/// more, because a bug in it can show only in its replies, or in a lock that it leaves behind.
 fn plan_invisible_write(service: &Service, write: &Write) -> Vec<PlannedCase> {
     let traced = &write.traced;
     let last_commit = commits(traced).pop();
@@ -171,7 +151,7 @@ fn plan_invisible_write(service: &Service, write: &Write) -> Vec<PlannedCase> {
 /// 2. Races at every step, with copies, those partners, and the partners of the `first` pass.
 /// 3. Faults at every step.
 ///
-/// The first pass has `done` some of those already, and they are left out.
+/// `done` has the cases of the first pass, which are not planned again.
 pub(super) fn plan_after_first_pass<'a>(
     service: &Service,
     scenes: &[&Scene],
@@ -199,8 +179,8 @@ pub(super) fn plan_after_first_pass<'a>(
         faults.extend(at_each_step(service, &own.traced, &FAULTS));
     }
 
-    let key =
-        |case: &PlannedCase| (Arc::as_ptr(&case.traced), case.deviation, case.placement.index());
+    // Traced calls are shared, so the address of one identifies it.
+    let key = |case: &PlannedCase| (Arc::as_ptr(&case.traced), case.deviation, case.placement);
     let mut seen: BTreeSet<_> = done.map(key).collect();
     let mut cases = [commits, holds, faults].concat();
     cases.retain(|case| seen.insert(key(case)));
@@ -224,7 +204,8 @@ pub(super) fn races_at_commits(
     }
 
     // The two also start together, because no hold separates two uses of a variable that threads
-    // share. A server that keeps all of its data in memory has no step to hold at all.
+    // share. If there is no hold, as when a server keeps all data in memory, this is their only
+    // race and gets all attempts. Otherwise it gets one, and only if both writes are visible.
     let attempts = if cases.is_empty() {
         0..attempt_count(own)
     } else if own.is_visible && partner.is_visible {
@@ -272,10 +253,12 @@ fn faults_by_priority(
     let answers = commits.iter().filter_map(|commit| steps::reply_to(&traced.steps, *commit));
     cases.extend(at_steps(service, traced, &[Reset, Close], &Vec::from_iter(answers)));
 
-    // A crash just after the reply shows whether the write was durable by then. If the test allows
-    // no crash, and the server has no connection to a store, a reset can only lose that reply.
+    // A crash just after the reply shows whether the write was durable by then.
     let reply = reply_to_client(traced);
     cases.extend(at_steps(service, traced, &[PowerLoss], reply.as_slice()));
+
+    // None of those is possible if the test allows no crash, and the server has no connection to a
+    // store. The remaining faults are to lose the client's reply, and to stall a commit.
     if cases.is_empty() {
         cases = at_steps(service, traced, &[Reset], reply.as_slice());
         cases.extend(at_steps(service, traced, &[Stall], &commits));
@@ -293,16 +276,12 @@ fn errors_between_services(service: &Service, traced: &Arc<TracedCall>) -> Vec<P
     };
     let messages = (0..traced.steps.len()).filter(is_between_servers).collect();
 
-    // Each call is two messages.
-    at_steps(
-        service,
-        traced,
-        &[ErrorReply, LastingError],
-        &first_and_last(messages, 2 * MAX_COMMITS),
-    )
+    // Each call is two messages: its request and its reply.
+    let messages = first_and_last(messages, 2 * MAX_COMMITS);
+    at_steps(service, traced, &[ErrorReply, LastingError], &messages)
 }
 
-/// Stops each machine that has got a commit, once the client has its reply.
+/// Plans a power loss of each store that has received a commit, just after the reply to the client.
 fn store_losses(service: &Service, traced: &Arc<TracedCall>) -> Vec<PlannedCase> {
     let commits = steps::commits(&traced.steps).into_iter();
     let stores = BTreeSet::from_iter(commits.filter_map(|commit| traced.steps[commit].peer()));
@@ -338,11 +317,7 @@ pub(super) fn at_each_step(
 ) -> Vec<PlannedCase> {
     let mut cases = Vec::new();
     for &deviation in deviations {
-        for index in ordered_steps(service, traced, deviation) {
-            let placement = match deviation {
-                Together(_) => Placement::Attempt(index),
-                _ => Placement::Step(index),
-            };
+        for placement in ordered_placements(service, traced, deviation) {
             cases.push(PlannedCase { traced: traced.clone(), deviation, placement });
         }
     }
@@ -367,7 +342,7 @@ pub(super) fn at_steps(
 
 /// Plans a second copy of a write after the first, if callers repeat that write.
 fn retry(service: &Service, traced: &Arc<TracedCall>) -> Option<PlannedCase> {
-    plan(service, traced, Retry, Placement::AfterWrite)
+    plan(service, traced, Retry, Placement::AfterCall)
 }
 
 /// Plans these attempts to start a write and the `rival` with this index at the same time.
