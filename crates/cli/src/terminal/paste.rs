@@ -1,4 +1,10 @@
-//! Formats commands that a user can paste into a shell.
+//! Works out how this program was started, to print commands and paths that a user can paste.
+//!
+//! Under `cargo run`, a suggested command must start with `cargo run` too, and generated files
+//! belong in that package's target directory. Cargo names the *running package* in
+//! `CARGO_MANIFEST_DIR`. The variable alone proves little: child processes inherit it, and
+//! `--manifest-path` runs a package from any directory. So each function compares it with the
+//! directory that matters to it.
 
 use explorer::invocation::feature_flags;
 use std::path::{Path, PathBuf};
@@ -20,45 +26,74 @@ pub(crate) fn features() -> &'static [String] {
     &FLAGS
 }
 
-/// Returns the command that starts this program from the current directory.
+/// Returns the directory of the running package, or `None` outside cargo.
+fn running_package() -> Option<PathBuf> {
+    std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from)
+}
+
+/// Returns the command that starts this program from the current directory: `cargo run` if that
+/// does, and otherwise the name by which the program was started.
 fn program() -> String {
-    let here = std::env::current_dir().unwrap_or_default();
+    if !is_started_by_cargo_run() {
+        return quote(&std::env::args_os().next().unwrap_or_default().to_string_lossy());
+    }
+
+    // Use the profile and the features of this build, so that cargo need not rebuild it.
+    let release = if is_debug_build() { "" } else { "--release " };
+    let features: String = features().iter().map(|word| quote(word) + " ").collect();
+    format!("cargo run {release}{features}--")
+}
+
+/// Returns whether a plain `cargo run` in the current directory would start this program.
+fn is_started_by_cargo_run() -> bool {
+    let Some(package) = running_package() else { return false };
+
     // `cargo run` uses the nearest manifest above the current directory.
+    let here = std::env::current_dir().unwrap_or_default();
     let nearest = here.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
-    let package = std::env::var_os("CARGO_MANIFEST_DIR");
-    let is_ours = |package: &Path, nearest: &Path| {
-        // In Tribunal's own workspace, `cargo run` at the root also starts this program.
-        package == nearest || cfg!(feature = "built-in") && package.starts_with(nearest)
-    };
-    match (package, nearest) {
-        (Some(package), Some(nearest)) if is_ours(Path::new(&package), nearest) => {
-            // Use the profile that this program was built with, so that cargo need not rebuild it.
-            let program = std::env::current_exe().unwrap_or_default();
-            let is_debug =
-                program.ancestors().take(3).any(|directory| directory.ends_with("debug"))
-                    || cfg!(all(feature = "on-demand", debug_assertions));
-            let release = if is_debug { "" } else { "--release " };
-            let features: String = features().iter().map(|word| quote(word) + " ").collect();
-            format!("cargo run {release}{features}--")
-        }
-        _ => quote(&std::env::args_os().next().unwrap_or_default().to_string_lossy()),
+    let Some(nearest) = nearest else { return false };
+
+    // In Tribunal's own workspace, `cargo run` at the root also starts this program.
+    let is_own_workspace = cfg!(feature = "built-in") && package.starts_with(nearest);
+    package.as_path() == nearest || is_own_workspace
+}
+
+/// Returns whether this program was built without `--release`.
+fn is_debug_build() -> bool {
+    /// How many trailing components of a program's path may be `debug`, as in `debug/deps/NAME`.
+    /// A directory of that name further up is not cargo's.
+    const PROFILE_DEPTH: usize = 3;
+
+    let program = std::env::current_exe().unwrap_or_default();
+    let is_in_debug = program.ancestors().take(PROFILE_DEPTH).any(|path| path.ends_with("debug"));
+
+    // An on-demand build is kept in `target/on-demand`, so its path does not show its profile.
+    is_in_debug || cfg!(all(feature = "on-demand", debug_assertions))
+}
+
+/// Returns the directory for the files that this program generates.
+///
+/// Inside the package or the workspace that built the program, this is the target directory of that
+/// build. Anywhere else it is `./target`. For example, a program from Tribunal's checkout that runs
+/// in a user's package must not write into the checkout.
+pub(crate) fn target() -> PathBuf {
+    match process_pool::build::target_directory() {
+        Some(target) if is_in_own_project(&target) => relative(&target),
+        _ => PathBuf::from("target"),
     }
 }
 
-/// Returns the target directory for files that this program writes. That is the one that it was
-/// built in only if it runs for that package. Anywhere else, such as in a user's package with a
-/// program from Tribunal's checkout, it is `target`.
-pub(crate) fn target() -> PathBuf {
+/// Returns whether the current directory belongs to the project that built this program into
+/// `target`.
+fn is_in_own_project(target: &Path) -> bool {
     let here = std::env::current_dir().unwrap_or_default();
-    let is_home = |target: &PathBuf| match std::env::var_os("CARGO_MANIFEST_DIR") {
-        Some(package) if here.starts_with(&package) || Path::new(&package).starts_with(&here) => {
-            true
-        }
-        _ => target.parent().is_some_and(|workspace| here.starts_with(workspace)),
-    };
-    process_pool::build::target_directory()
-        .filter(is_home)
-        .map_or("target".into(), |target| relative(&target))
+
+    // The user may be in a subdirectory of the running package, or above it at a workspace's root.
+    let is_near_package = running_package()
+        .is_some_and(|package| here.starts_with(&package) || package.starts_with(&here));
+    // By default, a target directory is at the root of its workspace. This needs no cargo.
+    let is_in_workspace = target.parent().is_some_and(|workspace| here.starts_with(workspace));
+    is_near_package || is_in_workspace
 }
 
 /// Returns a path relative to the current directory, if it is inside that.
@@ -66,7 +101,8 @@ pub(crate) fn relative(path: &Path) -> PathBuf {
     path.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(path).into()
 }
 
-/// Returns whether cargo is running this program from the package in `directory`.
+/// Returns whether `directory` is exactly that of the running package. A directory above or below
+/// it may hold another package, with other scenarios.
 pub(crate) fn is_package(directory: &Path) -> bool {
-    std::env::var_os("CARGO_MANIFEST_DIR").is_some_and(|package| Path::new(&package) == directory)
+    running_package().as_deref() == Some(directory)
 }

@@ -1,8 +1,12 @@
-//! A `tribunal.toml` as a test of the runner.
+//! Turns a `tribunal.toml` into a test that the test runner can search, replay and debug.
 //!
 //! The command line starts this binary again as the *test program*, with a role: to search, to run
 //! cases for another process, or to run a command in a saved case. Before a search, the disks are
 //! prepared, and a *first run* without faults shows that the system starts and how long it takes.
+//!
+//! The search mixes random cases with those of a *sweep*, which tries one fault at each step of a
+//! call. A *journey* is a workload whose requests are recorded from a user's script. It has a sweep
+//! of its own.
 
 use crate::assertions::{self, Assertions};
 use crate::config::file::{Expected, File};
@@ -39,8 +43,10 @@ const SEEDS: u64 = 100;
 /// The default of `calls` for Maelstrom's nodes.
 const MAELSTROM_CALLS: u16 = 40;
 
-/// If this process was started as the test program of a system, plays that role and exits. Its
-/// first argument is then the name of a file in the current directory, unless it tests a command.
+/// If this process was started as the test program of a system, plays that role and exits.
+///
+/// The process's first argument is then the name of the test's file in the current directory,
+/// unless it tests a command.
 pub fn play_role() {
     let Some(role) = Role::current() else { return };
     if let Some(given) = TestCommand::current() {
@@ -48,7 +54,8 @@ pub fn play_role() {
     }
     let Some(name) = std::env::args().nth(1) else { return };
 
-    // The first call must be outside a simulation, which has its own current directory.
+    // `project` caches the current directory. That must happen outside a simulation, which has a
+    // current directory of its own.
     shell::project();
     let system = load::read(&name);
     if let Ok(system) = &system {
@@ -88,6 +95,7 @@ struct Test {
 }
 
 impl Test {
+    /// Returns the test's file, unless it could not be loaded.
     fn file(&self) -> Option<&File> {
         self.system.as_ref().ok().map(|system| &system.file)
     }
@@ -129,7 +137,8 @@ impl Test {
         judge: Arc<SerialJudge>,
         budget: &Budget,
     ) {
-        // The first run has timed the whole script, but a case makes only a few requests.
+        // The first run has timed the whole script, but a case makes only about one request for
+        // each client. So the expected length of a run without faults is scaled down to that.
         let steps = Journey::current().map_or(1, |journey| journey.steps.len() as u32);
         service.set_calm_length(service.calm_length() * u32::from(service.client_count()) / steps);
 
@@ -139,7 +148,8 @@ impl Test {
     }
 }
 
-/// Sets the calls and the faults of the cases. `chosen` are the kinds of `--faults`.
+/// Sets the number of calls and the kinds of faults in each case. `chosen` has the kinds from
+/// `--faults`, which replace those of the file.
 fn set_up(service: &mut Service, system: &System, chosen: Option<Faults>) -> Result<(), Error> {
     let file = &system.file;
     if file.plain_command().is_some() {
@@ -158,7 +168,7 @@ fn set_up(service: &mut Service, system: &System, chosen: Option<Faults>) -> Res
     Ok(())
 }
 
-/// Prints which groups of the first run are ready.
+/// Prints which groups of machines are ready, after `tick` progress intervals of the first run.
 fn show_start(name: &str, system: &System, tick: u64) {
     let mut ready = Vec::new();
     let mut starting = Vec::new();
@@ -184,7 +194,7 @@ async fn body(system: &System, trial: Trial) -> Verdict {
     play(system, &trial, &Driver::new(&trial, &REPORT_FILES), &Assertions::default()).await
 }
 
-/// Runs the machines and the workload.
+/// Runs the machines and the workload, while it watches the programs' assertions.
 pub(crate) async fn play(
     system: &System,
     trial: &Trial,
@@ -223,11 +233,12 @@ impl test_runner::Test for Test {
 
     fn settings(&self) -> Settings {
         let file = self.file();
-        // With 0, the sweep chooses the number.
+        // A budget of 0 seeds lets the journey's sweep choose the number of cases.
         let usual_seeds = if self.is_journey() { 0 } else { SEEDS };
         let seeds = file.and_then(|file| file.seeds).map_or(usual_seeds, u64::from);
 
-        // Failures are masked before they are compared with the patterns.
+        // A failure's signature is masked before it is compared with `ignore` and `expected`, so
+        // those patterns are masked in the same way.
         let options = self.system.as_ref().map(options::of).unwrap_or_default();
         let mask = |pattern: &str| mask_signature(&options, pattern);
         let except = file.iter().flat_map(|file| &file.ignore).flat_map(|known| {
@@ -259,7 +270,9 @@ impl test_runner::Test for Test {
         self.outlook.clone()
     }
 
+    /// Builds the images that the system needs.
     fn build(&self, is_optional: bool) -> Result<(), Error> {
+        // `with_subject` reports a file that could not be loaded.
         let Ok(system) = &self.system else { return Ok(()) };
         let progress =
             &mut |line: &str| test_runner::print(&format!("  build    {}", masked(line)));
@@ -282,6 +295,7 @@ impl test_runner::Test for Test {
         }
         containers::load(system).map_err(|why| Error::Invalid(format!("{name}: {why}")))?;
 
+        // Prepare the disks. `chosen` has the kinds from `--faults`, if that flag was given.
         let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();
         let chosen = chosen.map_err(Error::Unsupported)?;
         let limits = Limits {
@@ -293,6 +307,7 @@ impl test_runner::Test for Test {
         };
         let disks = self.prepare(system, &limits)?;
 
+        // Make the first run, from which the service and its engine are derived.
         let Options { requests, allow_unchecked, has_sweep, .. } = options::of(system);
         let judge = requests.map(|requests| Arc::new(SerialJudge::new(requests, allow_unchecked)));
         let first_run = || {
@@ -308,6 +323,7 @@ impl test_runner::Test for Test {
         let (mut service, engine) =
             ticking(PROGRESS_INTERVAL, |tick| show_start(name, system, tick), first_run)?;
 
+        // Choose the cases: a sweep, if the test has one, and the calls and faults of random ones.
         if self.is_journey()
             && let Some(judge) = &judge
         {
@@ -321,6 +337,7 @@ impl test_runner::Test for Test {
             service.expected = explorer::Expected::Violated;
         }
 
+        // The service is complete, and can now be shared with its engine and the search.
         self.outlook.count_reruns(service.reruns());
         let service = Arc::new(service);
         engine.set_service(&service);

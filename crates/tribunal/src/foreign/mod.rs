@@ -43,16 +43,21 @@ fn no_wall_clocks() -> Faults {
     Faults::ALL.without(Faults::of(&wall))
 }
 
-/// A node's first message to a node that does not exist. The engine would end the run there. The
-/// kit instead reports it after all other checks, so that ignoring this failure hides no others.
+/// The description of a node's first message to a node that does not exist, if it has sent one.
+///
+/// The engine would end the run at such a message. The kit instead reports it after all other
+/// checks, so that ignoring this failure hides no others.
 #[derive(Default)]
 struct Stray(Option<String>);
 
 impl Stray {
+    /// Sends a message if `to` is one of the cluster's `nodes`. Otherwise drops it, and records it
+    /// if it is the first such message.
     fn send<N: Node>(&mut self, cx: &mut Cx<N>, nodes: u16, to: NodeId, message: N::Msg) {
         if to.0 < nodes {
             return cx.send(to, message);
         }
+
         cx.mark("a message to a node that does not exist");
         self.0.get_or_insert_with(|| {
             let (me, last) = (cx.me(), NodeId(nodes - 1));
@@ -60,6 +65,7 @@ impl Stray {
         });
     }
 
+    /// Returns a violation for the first of these nodes that has recorded a message, if any has.
     fn verdict<'a>(mut all: impl Iterator<Item = &'a Self>) -> Verdict {
         let first = all.find_map(|stray| stray.0.clone());
         first.map_or(Verdict::Holds, |what| Verdict::violated("transport", "no such node", what))
@@ -108,12 +114,21 @@ pub trait Codec<M: Debug>: 'static {
 
 /// The default implementation of [`Codec::text`].
 pub fn text(value: &impl Debug) -> String {
-    inside(&format!("{value:?}")).to_owned()
+    strip_envelope(&format!("{value:?}")).to_owned()
 }
 
-/// Strips the envelope: `Paxos(Letter { from: 1, msg: Vote(Vote { n: 3 }) })` gives `Vote { n: 3
-/// }`.
-fn inside(mut text: &str) -> &str {
+/// Reduces a `Debug` text to the message in it, so that its first word is the message's kind.
+///
+/// For example, `Paxos(Letter { from: 1, msg: Vote(Vote { n: 3 }) })` gives `Vote { n: 3 }`.
+///
+/// Saved cases place their faults by the result, so it must not change, despite these limits:
+///
+/// - The first `msg` field is taken for the envelope's last. Any later field stays in the result.
+/// - Strings are not parsed, so brackets or a `msg:` inside one are taken for syntax.
+/// - A variant is unwrapped if its contents merely start with its name: `Vote(VoteReply)` gives
+///   `VoteReply`.
+fn strip_envelope(mut text: &str) -> &str {
+    // Drop everything up to the field `msg`, and the brackets that close the envelope.
     if let Some(at) = text.find(" msg: ") {
         let (envelope, inner) = text.split_at(at + " msg: ".len());
         let opened = envelope.matches(['(', '{']).count();
@@ -123,6 +138,8 @@ fn inside(mut text: &str) -> &str {
             text = text.strip_suffix([')', '}']).unwrap_or(text).trim_end();
         }
     }
+
+    // Unwrap a variant that repeats the name of its contents, as in `Vote(Vote { n: 3 })`.
     match text.split_once('(') {
         Some((name, inner)) if inner.starts_with(name) => inner.strip_suffix(')').unwrap_or(text),
         _ => text,

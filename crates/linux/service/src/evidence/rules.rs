@@ -6,6 +6,14 @@
 //! Each rule looks for one way in which a pass would be empty, such as faults that never hit a
 //! call, or results that no checker saw. Its [`Reason`] makes the verdict unknown, and has the
 //! remedy. A test accepts most of them by a name in `allow_unchecked`.
+//!
+//! The rules read the campaign's [`Totals`], which count the cases that have shown each [`Fact`].
+//!
+//! - A fault is *drawn* if a case contains it, and *effective* if it has had an effect there.
+//! - A case is *unchecked* if no wrong result could have failed it, as when all its reads time out.
+//! - An *entry* is a pattern of `ignore` or `--except`. It *hides* a case's checks if the ignored
+//!   failure has left that case unchecked.
+//! - A *system* is a test from a `tribunal.toml`. Its advice names that file's keys.
 
 use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
@@ -22,9 +30,9 @@ use world::{FaultKind, Faults, Seed};
 const MIN_CASES: u64 = 10;
 /// The fewest attempts at an operation that allow the conclusion that it never succeeds.
 const MIN_ATTEMPTS: u64 = 20;
-/// One of this many cases must have a kind of fault that the test is about.
+/// The fewest cases after which an upgrade, or a fault of `available_during`, must have occurred.
 const RARE_KIND_CASES: u64 = 40;
-/// With `io_errors`, one of this many cases must meet an injected error.
+/// The fewest cases after which a test with `io_errors` must have met an injected error.
 const IO_ERROR_CASES: u64 = 100;
 
 /// The kinds of faults that can lose or refuse a write.
@@ -35,10 +43,13 @@ const DISK_FAULTS: [FaultKind; 4] =
 pub(crate) const NETWORK_FAULTS: [FaultKind; 4] =
     [FaultKind::Cut, FaultKind::Delay, FaultKind::Loss, FaultKind::SlowLink];
 
+/// The reason why faults on the network have had no effect.
 pub(crate) const NO_TRAFFIC: &str = "no machine sent data to another";
+/// The reason why a case that has matched an entry has checked nothing.
 const IGNORED: &str = "the case ended in an ignored failure";
 
-/// The kinds of faults that must hit a call in one of so many cases that contain them.
+/// The kinds of faults that must hit a call at least once. Each has the number of cases that must
+/// contain it before that is required.
 const MUST_HIT: [(FaultKind, u64); 7] = [
     (FaultKind::Crash, 12),
     (FaultKind::Restart, 12),
@@ -101,12 +112,13 @@ impl Campaign<'_> {
         reasons
     }
 
-    /// Returns whether the test says that this may go unchecked.
+    /// Returns whether `allow_unchecked` has this name.
     pub(super) fn allows(&self, name: &str) -> bool {
         self.options.allow_unchecked.contains(&name)
     }
 
-    /// Returns a reason with its seed, and the setting with which a test accepts it.
+    /// Returns a reason with this text, unless `allow_unchecked` has `name`. The reason cites the
+    /// seed, and says how to accept it.
     pub(super) fn unless_intended(&self, name: &str, seed: Seed, text: String) -> Option<Reason> {
         let word = fault_word(name);
         let text = format!(
@@ -160,6 +172,7 @@ impl Campaign<'_> {
     }
 
     /// Names the groups of a system that no case has stopped, although a listed kind could have.
+    /// Returns `None` if at most one case has a verdict.
     pub(crate) fn undelivered(&self) -> Option<String> {
         let has_several_verdicts = self.report.cases > self.report.unknown + 1;
         if !self.options.client_kind.is_program() || !has_several_verdicts {
@@ -179,7 +192,8 @@ impl Campaign<'_> {
             .then(|| format!("no case has stopped {}: run more `seeds`", names.join(", ")))
     }
 
-    /// Returns a reason if most cases end with a failure that may or may not be a refusal.
+    /// Returns a reason if most cases end with a failed operation of unclear meaning: the system
+    /// may have refused it correctly, or may not have recovered.
     fn unclear_failures(&self) -> Option<Reason> {
         self.totals.facts.iter().find_map(|(fact, count)| {
             let Fact::UnclearFailure(function) = fact else { return None };
@@ -191,6 +205,7 @@ impl Campaign<'_> {
         })
     }
 
+    /// Describes such an unclear failure of `function`, which this many cases have had.
     pub(crate) fn describe_unclear(&self, function: &str, cases: u64) -> String {
         format!(
             "in {cases} of {} cases {function:?} failed, and the runs without faults do not show \
@@ -258,6 +273,7 @@ impl Campaign<'_> {
     /// size has a verdict. A shorter search may just not have reached their bugs.
     pub(crate) fn unmatched_entries(&self, sweep_cases: u64) -> Vec<String> {
         let totals = self.totals;
+        // Count the swept cases, whether or not their fault has struck.
         let swept = totals.cases(&Fact::Swept(true)) + totals.cases(&Fact::Swept(false));
         if swept < sweep_cases || self.report.unknown > 0 {
             return Vec::new();
@@ -293,46 +309,19 @@ impl Campaign<'_> {
     }
 
     /// Returns a reason for each fault after which most cases checked nothing, and one if most of
-    /// all cases checked nothing.
+    /// all cases checked nothing. For example, if clients never reconnect after a crash, no result
+    /// can show that the crash has lost data.
     fn unchecked_faults(&self) -> Vec<Reason> {
         let is_allowed =
             |kind| self.options.allow_unchecked.iter().any(|allowed| allowed.parse() == Ok(kind));
-        let advice = match self.options.client_kind.is_system() {
-            true => "Read the state in `final`, and check that machines and clients recover",
-            false => {
-                "Read the state after `heal`. If a node is slow to start, set `startup_time`. \
-                 Check that clients reconnect, and that a restarted node does not wait for a \
-                 stale lock file or a lock in a static"
-            }
-        };
-        // Advice on the workload would mislead if `ignore` is the cause.
-        let all_unchecked = self.totals.unchecked(&None).map_or(0, |(count, _)| count.cases);
-        let ignored = self.totals.cases(&Fact::Ignored);
-        let advice_for = |cases: u64| {
-            if 2 * ignored > cases.max(all_unchecked) {
-                return format!("Most often {}", self.with_entries(IGNORED));
-            }
-            advice.to_owned()
-        };
 
         let mut reasons = Vec::new();
         for hit in self.totals.checks.keys().flatten().filter(|hit| !is_allowed(hit.kind)) {
-            let Some((unchecked, all)) = self.mostly_unchecked(&Some(hit.clone())) else {
-                continue;
-            };
-            let Hit { kind, group } = hit;
-            let word = fault_word(kind.name());
-            let advice = advice_for(unchecked.cases);
-            let on = group.as_ref().map(|group| format!(" on {group}")).unwrap_or_default();
-            let text = format!(
-                "in {} of {all} cases with the fault {word}{on}, no later result was checked. \
-                 {advice}",
-                unchecked.cases
-            );
-            reasons.extend(self.unless_intended(kind.name(), unchecked.seed, text));
+            reasons.extend(self.unchecked_after(hit));
         }
 
-        // The cases with a fault that may go unchecked can be the majority.
+        // If the cases with some fault may go unchecked, those alone can be the majority. So the
+        // rule for all cases applies only if the test allows that for none of its faults.
         if !self.totals.checks.keys().flatten().any(|hit| is_allowed(hit.kind))
             && let Some((unchecked, all)) = self.mostly_unchecked(&None)
         {
@@ -344,13 +333,49 @@ impl Campaign<'_> {
         reasons
     }
 
+    /// Returns a reason if most cases with this fault checked nothing after it.
+    fn unchecked_after(&self, hit: &Hit) -> Option<Reason> {
+        let (unchecked, all) = self.mostly_unchecked(&Some(hit.clone()))?;
+
+        let Hit { kind, group } = hit;
+        let word = fault_word(kind.name());
+        let advice = self.advise_on_unchecked(unchecked.cases);
+        let on = group.as_ref().map(|group| format!(" on {group}")).unwrap_or_default();
+        let text = format!(
+            "in {} of {all} cases with the fault {word}{on}, no later result was checked. {advice}",
+            unchecked.cases
+        );
+        self.unless_intended(kind.name(), unchecked.seed, text)
+    }
+
+    /// Returns the remedy if this many cases checked nothing after a fault.
+    fn advise_on_unchecked(&self, cases: u64) -> String {
+        // Advice on the workload would mislead if `ignore` explains most unchecked cases.
+        let all_unchecked = self.totals.unchecked(&None).map_or(0, |(count, _)| count.cases);
+        let ignored = self.totals.cases(&Fact::Ignored);
+        if 2 * ignored > cases.max(all_unchecked) {
+            return format!("Most often {}", self.with_entries(IGNORED));
+        }
+
+        let advice = match self.options.client_kind.is_system() {
+            true => "Read the state in `final`, and check that machines and clients recover",
+            false => {
+                "Read the state after `heal`. If a node is slow to start, set `startup_time`. \
+                 Check that clients reconnect, and that a restarted node does not wait for a \
+                 stale lock file or a lock in a static"
+            }
+        };
+        advice.to_owned()
+    }
+
     /// Returns the unchecked cases and the number of all, if the former are a clear majority.
     fn mostly_unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
         self.totals.unchecked(hit).filter(|(unchecked, all)| self.is_most(unchecked.cases, *all))
     }
 
-    /// Returns whether some cases are one standard deviation above half of all. A script does the
-    /// same in each case, so few are enough if all agree.
+    /// Returns whether `cases` are a clear majority of `all`: more than one standard deviation
+    /// above half, such as 56 of 100. A script injects the same faults in each case, so with one,
+    /// even a short campaign is enough if all its cases agree.
     fn is_most(&self, cases: u64, all: u64) -> bool {
         let is_scripted =
             self.options.client_kind.is_system() && self.totals.has(&Fact::ScriptedFault);
@@ -361,7 +386,10 @@ impl Campaign<'_> {
 
     /// Returns a reason if disk faults could not hit any of the service's files.
     fn unused_disks(&self) -> Option<String> {
-        let warning = stray_warning(self.totals.facts.keys(), self.options.client_kind, true)?;
+        // Even files in `/tmp` count here: they show where the data may have gone instead.
+        let with_notes = true;
+        let warning =
+            stray_warning(self.totals.facts.keys(), self.options.client_kind, with_notes)?;
         let has_faults =
             DISK_FAULTS.iter().any(|kind| self.report.faults.contains_key(kind.name()));
         (has_faults && !self.totals.has(&Fact::DiskWrite)).then(|| {
@@ -422,7 +450,8 @@ impl Campaign<'_> {
         reasons
     }
 
-    /// Returns a reason if the test is about faults that only services have, and none took effect.
+    /// Returns a reason if a fault that the test asks for has never been tested: none took effect,
+    /// no machine was upgraded, or no operation ended under the faults of `available_during`.
     fn missed_service_faults(&self) -> Option<String> {
         let Self { report, totals, options, kinds, .. } = self;
         let has_hit = |kind: &ServiceKind| totals.has(&Fact::Hit(*kind));
@@ -435,9 +464,9 @@ impl Campaign<'_> {
         let available = options.available_during;
         let is_long = report.cases >= RARE_KIND_CASES;
 
-        // `available_during` needs a long campaign to meet one of its kinds. If the test lists none
-        // of them, more cases cannot help. But without any faults, the test is only being tried
-        // out.
+        // Decide whether `available_during` should have judged an operation by now. If the test
+        // lists one of its kinds, that takes a long campaign. If it lists only others, more cases
+        // cannot help. A test without any faults is exempt, because it is only being tried out.
         let is_overdue = match kinds.only(options.available_kinds()).is_empty() {
             true => !kinds.is_empty() || totals.has(&Fact::ScriptedFault),
             false => is_long,

@@ -12,6 +12,14 @@
 //!   values vary by themselves, such as times, and *masks* those: they are not compared.
 //! - The *late reading* is another reading of the state, minutes after the heal. It shows a job
 //!   that a queue has delivered again. A *repeat* of a request may follow it.
+//!
+//! A case is judged in these steps:
+//!
+//! 1. The serial runs from its start are surveyed, unless an earlier case has done that.
+//! 2. `correct_outcomes` marks the requests that only seem to have succeeded.
+//! 3. `find_difference` looks for a serial run with the same results.
+//! 4. If there is none, `reconsider` runs the case again with more time, because a system that is
+//!    only slow is not wrong.
 
 use super::watched::{Watched, message_mut};
 use checkers::{Anomaly, Verdict};
@@ -36,7 +44,8 @@ pub(crate) struct SerialJudge {
 /// What is known about the serial runs from one start.
 #[derive(Debug, Default)]
 struct Model {
-    /// Whether they can serve as a model for each [cast](SerialJudge::cast) that has been checked.
+    /// For each [cast](SerialJudge::cast) so far, its survey, or the verdict that says why the
+    /// serial runs cannot serve as a model.
     studies: BTreeMap<Vec<usize>, Result<Arc<Study>, Verdict>>,
     /// The results of all serial runs so far.
     results: BTreeMap<Key, Entry>,
@@ -49,16 +58,20 @@ struct Study {
     survey: Survey,
 }
 
-/// Identifies a result by what has led to it, so that runs with a common prefix share theirs.
+/// Identifies a result by the requests that have led to it, so that runs with a common prefix share
+/// results. For example, the reply to `add` is the same in `add, pay` and in `add, cancel`.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
+    /// The serial run, cut off after the result.
     prefix: Serial,
+    /// Whether the result is a reading of the state. Otherwise it is the last request's reply.
     is_state: bool,
 }
 
 impl Key {
     fn of(position: &Position) -> Self {
-        let late = position.serial.late.filter(|_| position.part == Part::LateState);
+        // The time of the late reading affects no other result.
+        let late = if position.part == Part::LateState { position.serial.late } else { None };
         let prefix = Serial { order: position.order().to_vec(), late, ..position.serial };
         Self { prefix, is_state: position.part.is_state() }
     }
@@ -72,20 +85,23 @@ impl SerialJudge {
         Self { declared: requests, allow_unchecked, models: Mutex::default() }
     }
 
-    /// Returns the orders of requests whose last one is worth a sweep.
+    /// Returns the *contexts* to sweep: orders of requests in which the last one does real work,
+    /// such as `add, pay` for `pay`. Returns none if the survey fails, which `judge` reports.
     pub(crate) fn contexts(&self, runs: &dyn Runs) -> Vec<Vec<usize>> {
         self.study(runs, Vec::new()).map(|study| study.survey.contexts.clone()).unwrap_or_default()
     }
 
+    /// Returns the recorded requests of a journey, or else those of the test's file.
     pub(crate) fn requests(&self) -> &'static Requests {
         service::recording::current().map_or(self.declared, |recording| &recording.requests)
     }
 
-    /// Returns the result of a request in a serial run that has no other.
+    /// Returns the result of a request in a serial run that makes only this request.
     pub(crate) fn alone(&self, runs: &dyn Runs, request: usize) -> Result<Entry, Verdict> {
         let wait = Some(self.requests().wait);
         let serial = Serial { order: vec![request], wait, late: None, variant: 0 };
-        self.observe(runs, &Position::new(serial, 1, Part::Request(request)))
+        let request_count = 1;
+        self.observe(runs, &Position::new(serial, request_count, Part::Request(request)))
     }
 
     /// Returns whether the state of a scene shows the effect of a write.
@@ -130,7 +146,7 @@ impl SerialJudge {
         Ok(cast)
     }
 
-    /// Reads or updates a start's model. No run may happen in `access`, since other threads wait.
+    /// Reads or updates a start's model. `access` holds the lock, so it must not make a run.
     fn with_model<T>(&self, runs: &dyn Runs, access: impl FnOnce(&mut Model) -> T) -> T {
         let mut models = self.models.lock().unwrap_or_else(PoisonError::into_inner);
         access(models.entry(runs.start_id()).or_default())
@@ -166,8 +182,9 @@ impl SerialJudge {
             });
         }
 
-        // The survey takes the values in a request's text for constants. A write outside the cast
-        // may contain an id that the cast has yet to draw from a sequence, so its text is removed.
+        // The survey treats every value in a request's text as a constant. But a write outside the
+        // cast may contain an id that the cast has yet to generate, as `DELETE /orders/7` does. So
+        // the texts of those writes are removed.
         for (index, request) in requests.list.iter_mut().enumerate() {
             if !cast.contains(&index) {
                 request.run = String::new();
@@ -185,8 +202,8 @@ impl SerialJudge {
             return Ok(entry);
         }
 
-        // The whole run also answers the questions about longer prefixes, which usually follow.
-        // It reads the state only after requests, so the initial state needs a run of its own.
+        // Make the whole serial run, because the oracle usually asks for its later results next. A
+        // run reads the state only after requests, so the initial state needs a run without any.
         let serial = if position.request_count == 0 { &key.prefix } else { &position.serial };
         let log = runs.log(Run::Serial(serial)).map_err(|verdict| self.blame(serial, verdict))?;
 
@@ -224,7 +241,9 @@ impl Judge for SerialJudge {
 
         // A report must say what was compared, and what was left out.
         if requests.is_journey {
-            // Each key recurs in many reads and replies, so their paths would fill pages.
+            // A key such as `created_at` recurs in many reads and replies, whose paths would fill
+            // pages. So a journey lists only the keys: all that the oracle has learned to mask, and
+            // those that `new_study` has added to the declared masks.
             let nothing = Survey::default();
             let by_reading = requests.mask[self.declared.mask.len()..].iter().map(String::as_str);
             let keys = oracle.learned_since(&nothing).chain(by_reading).filter_map(last_name);
@@ -253,7 +272,7 @@ fn warn_of_replies(anomaly: &Anomaly, requests: &Requests, runs: &dyn Runs) -> F
     let mut kinds = Vec::from_iter(runs.calls().iter().map(|name| requests.kind_of(name)));
     kinds.sort_unstable();
 
-    // The headline, the line for signatures and the hints are about a violation.
+    // Quote only the difference. The first line, and all from `differs` on, describe a violation.
     let lines = anomaly.message.lines().skip(1).take_while(|line| !line.starts_with("  differs"));
     let quote = Vec::from_iter(lines.map(|line| format!("  {line}"))).join("\n");
     Fact::RepliesDiffer { requests: kinds.join(" + "), quote }
@@ -323,7 +342,8 @@ fn find_difference(
     let head = until_late_reading(log);
     let first = oracle.judge(Case { log: head, shares_start, may_expire: true })?;
 
-    // A wrong state decides the case. Wrong replies may be only a warning, so the repeat counts.
+    // A wrong state decides the case. Wrong replies may be only a warning, so after those the
+    // repeat must still be judged.
     let is_final = match &first {
         Finding::Differs { damage, .. } => !damage.has_only_replies,
         _ => false,
@@ -332,7 +352,8 @@ fn find_difference(
         return Ok(first);
     }
 
-    // Expiry is no excuse here, because the prompt run below tests that explanation.
+    // Judge the log with the repeat, and without the late reading. Expiry is no excuse here,
+    // because the run below tests that explanation.
     let rest = Vec::from_iter(log.iter().filter(|entry| entry.part != Part::LateState).cloned());
     let repeated = oracle.judge(Case { log: &rest, shares_start, may_expire: false })?;
     if repeated == Finding::Matches {
@@ -349,8 +370,10 @@ fn find_difference(
     }
 }
 
-/// Gives an unknown outcome to each request that only seems to have succeeded. Returns the facts
-/// with which a pass counts the unfamiliar replies among them.
+/// Gives an unknown outcome to each request that only seems to have succeeded.
+///
+/// That includes an *unfamiliar* reply, which resembles that of no serial run, such as a 200 with
+/// an error in its body. Returns a fact for each of those, so that a pass can report them.
 fn correct_outcomes(
     oracle: &Oracle<'_>,
     survey: &Survey,
@@ -379,7 +402,8 @@ fn correct_outcomes(
 /// Lets a request that was only accepted, as with a 202, take effect after the case's later calls.
 /// An order's saga may find the stock that arrived after its reply.
 ///
-/// Plain `[requests]` are exempt: their author has chosen them, perhaps to test a queue's order.
+/// `[requests]` without `canceled` are exempt: their author has chosen them, perhaps to test a
+/// queue's order.
 fn prolong_pending(requests: &Requests, log: &mut [Entry]) {
     const ACCEPTED: u16 = 202;
     if !requests.is_journey && requests.canceled.is_empty() {
@@ -405,8 +429,8 @@ fn results_differ(first: &[Entry], later: &[Entry]) -> bool {
     !first.iter().all(|entry| is_in(later, entry)) || !later.iter().all(|entry| is_in(first, entry))
 }
 
-/// Revises the ruling on a `first` run that differs. In another run, the state gets more time to
-/// settle, and the last commands get more attempts.
+/// Revises the ruling on a `first` run that differs from all serial runs. The case is run again,
+/// with more time for the state to settle, and more attempts for the last commands.
 fn reconsider(
     mut first: Ruling,
     oracle: &mut Oracle<'_>,
@@ -427,7 +451,8 @@ fn reconsider(
         Ok(mut log) => {
             correct_outcomes(oracle, survey, &mut log)?;
 
-            // If a session has expired meanwhile, this run says less than the first.
+            // If the extra time has changed a result, the cause may be an expiry, such as that of a
+            // session. The oracle may then answer `Expired`, which leaves the first ruling.
             let has_changed = results_differ(&first_log, &log);
             let case =
                 Case { log: &log, shares_start: runs.shares_start(), may_expire: has_changed };
@@ -442,11 +467,12 @@ fn reconsider(
                     let warning = warn_of_replies(&anomaly, oracle.requests(), runs);
                     Ruling { facts: vec![Fact::SlowState, warning], ..Verdict::Holds.into() }
                 }
+                // The case is still wrong, but in another way. The report shows both results.
                 Finding::Differs { anomaly, damage, ended_at } if has_changed => {
                     let later = LaterFailure { anomaly, decided_at: ended_at, error_shapes };
                     Ruling { later: Some(later), damage: Some(damage), ..first }
                 }
-                // If time changes nothing, the first run has the shorter story.
+                // The longer run has shown nothing new, and the first is shorter to explain.
                 _ => first,
             })
         }

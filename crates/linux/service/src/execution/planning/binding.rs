@@ -1,14 +1,17 @@
 //! Decides when a run learns its case, and which other cases it could still become.
 //!
-//! A case with a [`Start`] runs on its [`prefix`](starts::prefix) until the clients have loaded,
-//! and is only then *bound* to the run. So nothing earlier can depend on the rest of the case. A
-//! snapshot of a bound run can be *rebound* to a case that differs only in the future. A run
-//! without a shared start keeps its case, and can change only where it branches.
+//! Starting a system is slow, so runs continue from snapshots of other runs. A snapshot *fits* a
+//! job only if a *cold* run of that job, from the beginning, would have had exactly the same past.
+//! Otherwise a result would depend on which snapshot was used.
 //!
-//! An *order* is the job that a process currently runs. A *cold* run starts from the beginning,
-//! without a snapshot. A snapshot *fits* an order only if its cold run would have had exactly the
-//! same past, or the result would depend on which snapshot was used. At a *branch*, a run goes on
-//! without faults and with another seed.
+//! - An *order* is the job that a process currently runs.
+//! - A *shared start* is a case's [`Start`]. The run knows only the case's
+//!   [`prefix`](starts::prefix) until the clients have loaded, so many cases can share that part.
+//! - The whole case is then *bound* to the run. Until that moment, the binding is *pending*.
+//! - A snapshot of a bound run can be *rebound* to a case that differs only in the future. For
+//!   example, a snapshot at 3 s also fits the same case without its crash at 5 s.
+//! - At a *branch*, a run goes on without faults and with another seed. A run without a shared
+//!   start keeps its case, and can change only where it branches.
 //!
 //! [`Start`]: crate::scenario::config::Start
 
@@ -29,6 +32,7 @@ use world::parts::{Act, Links, nanos};
 use world::{Fault, Origin, Place};
 
 impl Order {
+    /// Creates the order for a job. If a scheduler is to choose its faults, it gets a draft.
     pub(in crate::execution) fn new(mut job: Job) -> Self {
         job.case.seed = sweep::run_seed(&job.case);
         let draft = match job.course {
@@ -92,23 +96,26 @@ impl SharedRun {
         self.state().bind();
     }
 
-    /// Offers a snapshot from which clients with other numbers of operations can start. A search
-    /// never changes those, but the shrinker that follows it does. Without a shared start, this is
+    /// Offers a snapshot before the clients start, if the job wants snapshots.
+    ///
+    /// A later snapshot does not fit a case whose clients have other numbers of operations. A
+    /// search never changes those numbers, but the shrinker does. Without a shared start, this is
     /// the run's first offer.
     pub(in crate::execution) fn offer_before_clients(&self) {
         let state = self.state();
         let wanted = state.binding.snapshots();
         let is_pending = state.binding.is_pending();
         drop(state);
+
         let is_early = matches!(wanted, Some(Snapshots::Until(end)) if kernel::now() < end);
-        if is_early || is_pending && wanted.is_some() {
+        if is_early || (is_pending && wanted.is_some()) {
             kernel::offer_snapshot();
         }
     }
 }
 
 impl State {
-    /// Takes over how an order departs from its case: by a scheduler, or by a branch.
+    /// Adopts an order's scheduler or its branch. Those are the ways to depart from a case.
     fn set_course(&mut self, Order { job, draft }: &Order) {
         self.binding.draft.clone_from(draft);
         self.faults.branch = None;
@@ -122,12 +129,15 @@ impl State {
     fn bind(&mut self) {
         let Some(mut order) = self.binding.bind() else { return };
         scenes::wait_for_replay(&mut order.job.case, Duration::from_nanos(kernel::now()));
+
+        // From here on, random choices, the network and the disks follow the case.
         let case = &order.job.case;
         control::reseed(case.seed.0);
         control::set_conditions(case.network.clone(), case.sync);
         self.faults.links = Links::new(&case.network, 0, self.topology.kernel_ids().count());
         self.startup.end();
 
+        // Schedule all of its calls and faults.
         let after = None;
         self.take_over(&order, after);
         self.set_disks();
@@ -159,7 +169,8 @@ impl State {
             return starts::prefix(new).as_ref() == Some(old);
         }
 
-        // A scheduled or a serial run departs from its case at once, and a branch at its time.
+        // The order must still follow its case at `now`. A scheduled or a serial run departs from
+        // its case at once, and a branch at its time.
         let is_on_course = match order.job.course {
             Course::Planned => order.job.attempt.serial.is_none(),
             Course::Branched(at, _) => at > now,
@@ -175,18 +186,20 @@ impl State {
         let settings = |case| starts::settings(case, self.binding.has_lost_power);
         let taken = self.taken_calls();
 
-        // The run may already depend on its future calls: a time limit that was postponed counts
-        // from the last one, and a client without `exact_calls` exits as soon as it has no more.
+        // In two situations, the run already depends on its future calls. After `end_at`, its time
+        // limit has been postponed to count from the last call. And without `exact_calls`, a client
+        // exits as soon as it has no more calls.
         let has_looked_ahead = now >= nanos(old.end_at) || !self.input.settings().exact_calls;
-        is_on_course
-            && !has_looked_ahead
-            && !self.faults.has_branched()
-            && settings(old) == settings(new)
+        if !is_on_course || has_looked_ahead || self.faults.has_branched() {
+            return false;
+        }
+
+        // After the heal, the time for the recovery is running, so it must be the same too.
+        let recovery = |case| recovery_time(case, &self.input.options);
+        settings(old) == settings(new)
             && self.has_same_past_faults(old, new, &taken, now)
             && self.has_same_past_calls(old, new, &taken, now)
-            && (!self.faults.is_healed()
-                || recovery_time(old, &self.input.options)
-                    == recovery_time(new, &self.input.options))
+            && (!self.faults.is_healed() || recovery(old) == recovery(new))
     }
 
     /// Returns the ids of the calls that clients have taken.
@@ -206,7 +219,7 @@ impl State {
         now: u64,
     ) -> bool {
         // `is_ahead` says whether a call or a fault has yet to happen. A call that neither case has
-        // is an operation of the body's, which may have begun.
+        // is made by the test's own code, and may have begun.
         let is_planned = |id| old.calls.iter().chain(&new.calls).any(|call| call.id == id);
         let is_ahead = |origin| match origin {
             Origin::Call(id) => is_planned(id) && !taken.contains(&id),
@@ -229,9 +242,10 @@ impl State {
             (None, Place::Message(address)) => is_ahead(address.origin),
         };
 
-        // An anchor has acted once its count has begun, or once it holds back a call that is due.
-        // One that places a service's fault always has.
-        let started = |case: &ServiceCase| {
+        // An anchor ties a fault or a call to an event, such as the second `send` since call 1. It
+        // has acted once it counts such events, or once it holds back a call that is due. An anchor
+        // that places a service's fault always counts as having acted.
+        let acted_anchors = |case: &ServiceCase| {
             let is_due = |part| match part {
                 Origin::Fault(id) => faults::find(case, id).is_some(),
                 _ => case
@@ -251,7 +265,8 @@ impl State {
             let stays_future = after.is_none_or(|fault| is_future(new, fault));
             was_future == stays_future && (was_future || before == after)
         };
-        (0..old.faults.len().max(new.faults.len())).all(is_same) && started(old) == started(new)
+        (0..old.faults.len().max(new.faults.len())).all(is_same)
+            && acted_anchors(old) == acted_anchors(new)
     }
 
     /// Returns whether two cases differ only in calls that are neither taken nor due.
@@ -262,25 +277,29 @@ impl State {
         taken: &BTreeSet<u32>,
         now: u64,
     ) -> bool {
-        // A client takes its calls in order, so each call before one that is due belongs here too.
+        // A client takes its calls in order, so its past includes all up to its last past call.
         let past = |case: &ServiceCase| {
             let is_past = |call: &world::Call<_>| taken.contains(&call.id) || nanos(call.at) <= now;
             let last =
                 |client| case.calls.iter().rposition(|call| call.client == client && is_past(call));
-            let ends: Vec<_> = (0..case.clients.count).map(last).collect();
-            let is_before = |index, client: u16| Some(index) <= ends[usize::from(client)];
-            let calls =
-                case.calls.iter().enumerate().filter(|(at, call)| is_before(*at, call.client));
-            calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
+            let last_of_client: Vec<Option<usize>> = (0..case.clients.count).map(last).collect();
+
+            let mut calls = Vec::new();
+            for (index, call) in case.calls.iter().enumerate() {
+                if last_of_client[usize::from(call.client)].is_some_and(|last| index <= last) {
+                    calls.push(call.clone());
+                }
+            }
+            calls
         };
 
-        // The clients are dismissed as soon as no call is left.
+        // The clients are dismissed as soon as no call is left, so the cases must agree on that.
         let goes_on = |case: &ServiceCase| case.calls.len() > self.clients.queues.ended_count();
         goes_on(old) == goes_on(new) && past(old) == past(new)
     }
 
     /// Continues with an order that [`fits`](Self::fits). Returns the time of the next action, if
-    /// that may have changed. This makes no call of the simulation.
+    /// that may have changed. This does not call into the simulation.
     pub(in crate::execution) fn rebind(&mut self, order: &Order, now: u64) -> Option<u64> {
         if self.binding.is_pending() {
             return None;

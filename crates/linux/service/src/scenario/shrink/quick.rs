@@ -6,6 +6,10 @@
 //! A call is *cited* if the verdict names it. It is *related* if it is cited, or if a fault or a
 //! preemption counts from it. [Anchors](anchors) tie a case's parts to events, so that they keep
 //! their places when other parts are removed.
+//!
+//! The *best* case is the smallest so far that fails. To *offer* a case is to run it, and to make
+//! it the best if it still fails. A client *only counts* its calls if it is a program that is told
+//! just how many operations to make. Removing any of its calls then removes its last operation.
 
 use super::Shrinker;
 use crate::scenario::anchors::{self, Fit, Timeline};
@@ -30,10 +34,13 @@ fn fault_ids(case: &ServiceCase) -> Vec<u32> {
     case.faults.iter().map(|fault| fault.id).chain(own).collect()
 }
 
+/// Returns a case with only the faults whose ids `keeps` accepts.
 fn keep_faults(case: &ServiceCase, keeps: impl Fn(u32) -> bool) -> ServiceCase {
     let mut case = case.clone();
     case.faults.retain(|fault| keeps(fault.id));
-    case.nodes.iter_mut().for_each(|node| node.faults.retain(|fault| keeps(fault.id)));
+    for node in &mut case.nodes {
+        node.faults.retain(|fault| keeps(fault.id));
+    }
     case
 }
 
@@ -81,22 +88,26 @@ fn call_id(origin: Origin) -> Option<u32> {
 
 /// Returns the calls that the verdict cites, and those that faults and preemptions count from.
 fn related_calls(case: &ServiceCase, run: &Timeline) -> BTreeSet<u32> {
+    // A fault with only a time counts from the latest call before it struck.
+    let call_before = |fault: &u32| run.hits.get(fault).and_then(|(at, _)| run.latest_call(*at));
+
     let mut origins: Vec<Origin> = anchors::of(case).map(|anchor| anchor.since).collect();
     for Fault { id, place, .. } in &case.faults {
         origins.extend(match place {
             Place::Call(call) => Some(Origin::Call(*call)),
             Place::Effect { origin, .. } => *origin,
             Place::Message(address) => Some(address.origin),
-            Place::At(_) => {
-                run.hits.get(id).and_then(|(at, _)| run.latest_call(*at)).map(Origin::Call)
-            }
+            Place::At(_) => call_before(id).map(Origin::Call),
         });
     }
+
     let mut calls: BTreeSet<u32> = run.insight().cited.iter().copied().collect();
     calls.extend(origins.into_iter().filter_map(call_id));
+
+    // Service faults and I/O errors are listed in the machines' configurations.
     for (_, fault) in faults::all(&case.nodes) {
         calls.extend(fault.since_call);
-        calls.extend(run.hits.get(&fault.id).and_then(|(at, _)| run.latest_call(*at)));
+        calls.extend(call_before(&fault.id));
     }
     let errors = case.nodes.iter().flat_map(|node| &node.choices.io_errors);
     calls.extend(errors.filter_map(|error| error.since_call));
@@ -121,7 +132,7 @@ impl Shrinker<'_> {
         self.minimize_losses();
         self.minimize_repeats();
 
-        // A fault loses its anchor with its call.
+        // Removing a call also removes the anchors that count from it, which must then be replaced.
         let has_shrunk = self.drop_each();
         if has_shrunk && sweep::step_of(&self.best).is_none() {
             self.anchor();
@@ -172,10 +183,13 @@ impl Shrinker<'_> {
 
     /// Removes most operations of a swept case, and keeps the anchors of the rest.
     fn drop_unswept_calls(&mut self) {
+        // First try only the related calls, and those that an anchor starts.
         let parts = anchors::of(&self.best).filter_map(|anchor| anchor.places);
         let mut kept = related_calls(&self.best, &self.timeline());
         kept.extend(parts.filter_map(call_id));
         self.offer(self.keep_calls(&self.best, &kept));
+
+        // If the failure needs other calls too, halve those.
         let list = |this: &Self, _: &Timeline| {
             this.best.calls.iter().map(|call| call.id).filter(|id| !kept.contains(id)).collect()
         };
@@ -184,6 +198,7 @@ impl Shrinker<'_> {
         });
     }
 
+    /// Returns the best case with anchors that are derived from its `run`.
     fn anchored(&self, run: &Timeline, fit: Fit) -> ServiceCase {
         anchors::anchored(&self.best, run, self.service, fit)
     }
@@ -217,21 +232,26 @@ impl Shrinker<'_> {
     /// whether the related calls are enough.
     fn guess(&mut self) -> bool {
         let run = self.timeline();
+
+        // Nothing after the end of the last cited call can have caused the failure. If no call is
+        // cited, or one has never ended, there is no such limit.
         let end = |call: &u32| run.ended.get(call).copied().unwrap_or(u64::MAX);
         let limit = run.insight().cited.iter().map(end).max().unwrap_or(u64::MAX);
-        // A client without a history reports the start of its first call only.
+        // A call with an unknown start is kept: a client without a history reports only its first.
         let is_early = |id: &u32| run.began.get(id).is_none_or(|at| *at <= limit);
         let early = self.best.calls.iter().map(|call| call.id).filter(is_early).collect();
 
+        // Drop the faults that struck after the limit, and those that never found their event.
         let missed = (self.with.trace)(&self.best).record.missed;
         let has_struck = |id| {
             run.hits.get(&id).is_none_or(|(at, _)| *at <= limit)
-                && missed.iter().all(|call| call.id != id)
+                && missed.iter().all(|fault| fault.id != id)
         };
 
-        let cut = |case: &ServiceCase| self.keep_calls(&keep_faults(case, has_struck), &early);
-        let unanchored = cut(&self.best);
-        let cut = cut(&self.anchored(&run, Fit::Syscalls));
+        // The boldest guess also drops all random choices, and all unrelated calls.
+        let truncate = |case: &ServiceCase| self.keep_calls(&keep_faults(case, has_struck), &early);
+        let unanchored = truncate(&self.best);
+        let cut = truncate(&self.anchored(&run, Fit::Syscalls));
         let calm = calm_machines(calm_network(cut.clone()));
         if self.offer(self.keep_related(&calm, &run)) {
             return true;
@@ -256,7 +276,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Replaces the random faults on packets by those that have happened.
+    /// Replaces the random faults on packets by a list of those that have happened, so that each
+    /// can be removed by itself.
     fn list_packet_faults(&mut self) {
         // Anchors without an effect are dropped, because a new fault could reuse their ids.
         let mut case = calm_network(anchors::keeping(&self.best, |_| true));
@@ -299,7 +320,14 @@ impl Shrinker<'_> {
                 }
             }
 
-            let still_fails = parts.iter().any(|part| self.offer(keeping(self, &run, part)));
+            let mut still_fails = false;
+            for part in &parts {
+                still_fails = self.offer(keeping(self, &run, part));
+                if still_fails {
+                    break;
+                }
+            }
+
             // `keeping` may have kept more than it was asked to, so check for progress.
             if !still_fails || list(self, &self.timeline()).len() >= all.len() {
                 return;
@@ -307,9 +335,10 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Halves the faults. With `has_only_related`, the calls that only they needed go too.
+    /// Halves the faults. With `has_only_related`, it also drops the calls that were related only
+    /// to a removed fault.
     fn halve_faults(&mut self, has_only_related: bool) {
-        // The likeliest are those that hit an open call, and among them the latest.
+        // The likeliest causes are the faults that struck during a call, and among them the latest.
         let list = |this: &Self, run: &Timeline| {
             let is_in_call = |at| run.latest_call(at).is_some_and(|call| run.is_open(call, at));
             let mut ids = fault_ids(&this.best);
@@ -322,8 +351,8 @@ impl Shrinker<'_> {
         });
     }
 
-    /// Halves the unrelated calls. It prefers to keep the latest, unless clients only count their
-    /// calls and so can lose only those.
+    /// Halves the unrelated calls. It prefers to keep the latest ones. If clients only count their
+    /// calls, it prefers the earliest, because only their last calls can be removed.
     fn halve_calls(&mut self) {
         let list = |this: &Self, run: &Timeline| {
             let related = related_calls(&this.best, run);
@@ -345,6 +374,8 @@ impl Shrinker<'_> {
     fn make_plain(&mut self) -> bool {
         let run = self.timeline();
         let plain = plain(self.anchored(&run, Fit::Tight));
+
+        // A crash becomes a restart, and a power loss that has lost no write becomes a crash.
         let mut mild = plain.clone();
         for Fault { id, kind, .. } in &mut mild.faults {
             let is_lossless = run.lost.iter().all(|lost| lost.fault != *id);
@@ -359,8 +390,9 @@ impl Shrinker<'_> {
         self.offer(mild) || self.offer(plain)
     }
 
-    /// Tries the simplest forms of a failure, whose other parts may only line up its events: the
-    /// last fault alone, or else the cited calls all at once. Returns whether the case has changed.
+    /// Tries the simplest form of a failure, because a case's other parts may serve only to get the
+    /// timing right. Without faults, that is the cited calls, started all at once. Otherwise it is
+    /// the last fault alone, with its related calls. Returns whether the case has changed.
     fn isolate(&mut self) -> bool {
         let run = self.timeline();
         let before = self.best.clone();
@@ -369,7 +401,9 @@ impl Shrinker<'_> {
             let mut race =
                 plain(calm_machines(self.keep_calls(&anchors::with(&before, []), &cited)));
             let first = race.calls.first().map(|call| call.at).unwrap_or_default();
-            race.calls.iter_mut().for_each(|call| call.at = first);
+            for call in &mut race.calls {
+                call.at = first;
+            }
             if race.calls.len() < before.calls.len() {
                 self.offer(race);
             }
