@@ -3,7 +3,7 @@
 use crate::{Fault, Plan};
 use clap::Args;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A built-in test of a widely used server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,12 +50,7 @@ impl Server {
     pub fn program(self) -> PathBuf {
         match self {
             Self::Redis => "/usr/bin/redis-server".into(),
-            Self::Postgres => {
-                // Each version has its own directory.
-                let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-                let programs = versions.map(|version| version.path().join("bin/postgres"));
-                programs.max().unwrap_or_else(|| "/usr/lib/postgresql".into())
-            }
+            Self::Postgres => newest_postgres(Path::new("/usr/lib/postgresql")),
             Self::Etcd => "/usr/bin/etcd".into(),
             Self::Zookeeper => "/usr/share/java/zookeeper.jar".into(),
         }
@@ -301,4 +296,34 @@ pub fn list() -> String {
         format!("{name:<width$}  {about}; {faults}\n{:<width$}  {expected}; manual: {manual}\n", "")
     };
     TRIALS.iter().map(line).collect()
+}
+
+/// Returns the newest server in a directory that has a subdirectory for each version. Without one,
+/// returns a path that does not exist.
+fn newest_postgres(versions: &Path) -> PathBuf {
+    let server = |version: &Path| version.join("bin/postgres");
+    let major = |version: &PathBuf| version.file_stem()?.to_str()?.parse::<u32>().ok();
+
+    // A version's directory may have only its client.
+    let installed = fs::read_dir(versions).into_iter().flatten().flatten();
+    let installed = installed.map(|entry| entry.path()).filter(|version| server(version).exists());
+    server(&installed.max_by_key(major).unwrap_or_else(|| versions.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_postgres_is_the_highest_version_with_a_server() {
+        let versions = tempfile::tempdir().expect("a directory");
+        assert!(!newest_postgres(versions.path()).exists());
+
+        for program in ["9.6/bin/postgres", "16/bin/postgres", "17/bin/psql"] {
+            let program = versions.path().join(program);
+            fs::create_dir_all(program.parent().expect("a parent")).expect("a directory");
+            fs::write(program, "").expect("a file");
+        }
+        assert_eq!(newest_postgres(versions.path()), versions.path().join("16/bin/postgres"));
+    }
 }
