@@ -11,7 +11,8 @@ fn assert_layered(name: &str, layers: &[&str], forced: &[(&str, &str)]) {
     let (package, module) = name.split_once("::").unwrap_or((name, ""));
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates").join(package).join("src");
     let src = src.join(module);
-    let (mut pending, mut upward) = (vec![src.clone()], Vec::new());
+    let mut pending = vec![src.clone()];
+    let mut upward = Vec::new();
     while let Some(path) = pending.pop() {
         if let Ok(entries) = fs::read_dir(&path) {
             pending.extend(entries.map(|entry| entry.expect("a readable directory").path()));
@@ -51,7 +52,8 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
     let own = layer(&first_word(file)).unwrap_or_else(|| panic!("{file} is in no layer"));
     let depth = file.trim_end_matches("/mod.rs").split('/').count();
     // The closing lines of the enclosing inline modules, as rustfmt indents them.
-    let (mut closers, mut imports) = (Vec::new(), Vec::new());
+    let mut closers = Vec::new();
+    let mut imports = Vec::new();
     for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
         let to_root = "super::".repeat(depth + closers.len());
         imports.extend(line.replace(&to_root, "crate::").split("crate::").skip(1).map(first_word));

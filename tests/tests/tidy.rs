@@ -144,7 +144,8 @@ fn private_words(file: &File) -> Vec<String> {
     if file.harness_crate().is_none() {
         return Vec::new();
     }
-    let (mut found, mut is_continued) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut is_continued = false;
     for (n, line) in (1..).zip(file.text.lines()) {
         if line.trim_start().starts_with("//") {
             continue;
@@ -260,7 +261,8 @@ fn files(ending: &str) -> Vec<File> {
     fn walk(root: &Path, dir: &Path, ending: &str, found: &mut Vec<File>) {
         let entries = fs::read_dir(dir).expect("the tree can be read");
         for entry in entries.map(|entry| entry.expect("the tree can be read")) {
-            let (path, name) = (entry.path(), entry.file_name());
+            let path = entry.path();
+            let name = entry.file_name();
             let name = name.to_string_lossy();
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 let generated = ["target", "artifacts", "node_modules"].contains(&&*name);

@@ -43,7 +43,8 @@ static HAS_FILE: OnceLock<bool> = OnceLock::new();
 #[doc(alias("always", "invariant"))]
 pub fn agree(name: &str, key: impl Debug, value: impl Debug) {
     if let Some(handler) = handler() {
-        let (key, value) = (&format!("{key:?}"), &format!("{value:?}"));
+        let key = &format!("{key:?}");
+        let value = &format!("{value:?}");
         handler(&Claim { name, shape: Shape::Agree { key, value }, location: Location::caller() });
     }
 }

@@ -114,7 +114,8 @@ thread_local! {
 
 /// Runs one input. Returns the report as an error if a case fails, or evidence is missing.
 fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Result<(), String> {
-    let (name, narrow) = (scenario.name(), &options.narrow);
+    let name = scenario.name();
+    let narrow = &options.narrow;
     let (allowed, marks) = evidence::required(&scenario.shape(), narrow);
     let on_heap = CaseOptions { engine: None, ..narrow.clone() };
     let expected_faults =
@@ -158,7 +159,8 @@ fn nondeterminism(name: &str, difference: &str) -> String {
 
 /// Shrinks and saves a failure, and returns its report.
 fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> String {
-    let (name, finding) = (scenario.name(), &found.finding);
+    let name = scenario.name();
+    let finding = &found.finding;
     // Save the case before shrinking it. That can take a minute, and libFuzzer keeps no artifact
     // when it is interrupted.
     let package = package();

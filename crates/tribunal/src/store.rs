@@ -119,8 +119,11 @@ impl test_runner::Test for StoreTest<'_> {
         // workloads.
         let budget = overrides::apply(Budget::seeds(0), expects_pass);
         let seeds = if budget.time.is_some() { UNLIMITED } else { workloads.into() };
-        let (budget, saved) = (Budget { seeds, ..budget }, self.manifest.join("tests/repros"));
-        let (expected, seed, package) = (None, None, None);
+        let budget = Budget { seeds, ..budget };
+        let saved = self.manifest.join("tests/repros");
+        let expected = None;
+        let seed = None;
+        let package = None;
         Settings { budget, expects_pass, expected, shrinks: true, seed, saved, package }
     }
 
@@ -189,9 +192,12 @@ impl LegacyCommand {
             return Ok((0, cases.export(case, &export)?));
         }
         let replay = cases.replay(case, true)?;
-        let (verdict, names, events) = (&replay.outcome.verdict, &replay.names, &replay.events);
+        let verdict = &replay.outcome.verdict;
+        let names = &replay.names;
+        let events = &replay.events;
         if let Self::View { out, .. } = self {
-            let (title, command) = (name.to_owned(), format!("tribunal replay {}", path.display()));
+            let title = name.to_owned();
+            let command = format!("tribunal replay {}", path.display());
             let inside = &Inside::default().with_story(&replay.story);
             let page = Run { title, verdict, command, facts: Vec::new(), names, events, inside };
             return Ok((0, repro::write(out, &page.html())?.display().to_string()));

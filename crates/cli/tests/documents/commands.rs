@@ -218,7 +218,8 @@ fn every_command_runs() {
     let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
     let _gone = fs::remove_dir_all(&scratch);
     let verbs = verbs();
-    let (mut wrong, mut unused) = (Vec::new(), verbs.clone());
+    let mut wrong = Vec::new();
+    let mut unused = verbs.clone();
     for (index, (path, text)) in documents().iter().enumerate() {
         // Use a subdirectory, because the documented `init` commands create packages next to the
         // clone.
@@ -264,7 +265,8 @@ pub(crate) fn scripts() -> String {
 /// first placeholder or number.
 #[test]
 fn a_script_runs_every_other_command() {
-    let (scripts, verbs) = (scripts(), verbs());
+    let scripts = scripts();
+    let verbs = verbs();
     let engines =
         |line: &str| line.contains("--features real") && line.contains("--test documents");
     assert!(scripts.lines().any(engines), "no script runs these tests with the feature `real`");

@@ -119,7 +119,8 @@ fn a_check_covers_every_block_of_the_guides() {
     pages.retain(|(path, _)| GUIDES.iter().any(|guide| path.starts_with(root().join(guide))));
     let guides =
         pages.iter().flat_map(|(path, text)| blocks(text).map(|block| (path.clone(), block)));
-    let (read, mut wrong) = (blocks_read_by_checks(), Vec::new());
+    let read = blocks_read_by_checks();
+    let mut wrong = Vec::new();
     for (path, (language, block)) in guides {
         let result = match language {
             "console" if block.starts_with("$ ") => Ok(()),

@@ -179,7 +179,8 @@ fn assert_shows(block: &str, ran: &Ran) {
 #[test]
 #[ignore = "slow"]
 fn the_template_fails_replays_from_a_copy_and_holds_once_fixed() {
-    let (first, second) = (Project::empty(), Project::empty());
+    let first = Project::empty();
+    let second = Project::empty();
     first.expect("init --programs", 0, &["test my-system"]);
     let ran = first.run("test my-system").exits(1);
     assert_shows(&guide_block("clients.md", "my-system/tribunal.toml"), &ran);

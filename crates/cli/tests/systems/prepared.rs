@@ -35,7 +35,8 @@ fn run(project: &Project) -> (bool, Value) {
 fn a_digest_is_the_same_with_an_empty_a_warm_and_a_damaged_cache() {
     let project = migrated();
     let (_, digest) = std::thread::scope(|scope| {
-        let (other, own) = (scope.spawn(|| run(&project)), run(&project));
+        let other = scope.spawn(|| run(&project));
+        let own = run(&project);
         assert_eq!(other.join().expect("a run").1, own.1);
         own
     });

@@ -61,7 +61,8 @@ fn a_long_story_keeps_the_fault_and_the_cited_operations() {
 fn the_folder_has_the_cited_history_and_the_logs() {
     let project = forgetful();
     let message = json(&project.run("test --json").exits(1))[0]["message"].clone();
-    let (message, id) = (message.as_str().expect("a message"), saved_id(&project));
+    let message = message.as_str().expect("a message");
+    let id = saved_id(&project);
     let folder = format!("target/tribunal/view/{id}");
     project.expect(&format!("check {folder}/history.jsonl --checker set"), 1, &[message]);
     let log = fs::read_to_string(project.path(&format!("{folder}/db.log"))).expect("a log");

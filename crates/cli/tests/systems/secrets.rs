@@ -19,7 +19,8 @@ printf '%395s%s\n' : "$TOKEN"
 "#;
 
 fn token(seed: u64, lines: usize, len: usize) -> String {
-    let (mut rng, letters) = (Rng::new(seed), b"abcdefghijkmnpqrstuvwxyzABCDEFGH23456789");
+    let mut rng = Rng::new(seed);
+    let letters = b"abcdefghijkmnpqrstuvwxyzABCDEFGH23456789";
     let mut letter = || char::from(letters[rng.below(letters.len() as u64) as usize]);
     let lines: Vec<String> = (0..lines).map(|_| (0..len).map(|_| letter()).collect()).collect();
     lines.join("\n") + if seed.is_multiple_of(2) { "\n" } else { "" }

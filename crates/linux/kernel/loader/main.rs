@@ -83,7 +83,8 @@ extern "C" fn start() -> ! {
     const TRAPS: [usize; 7] = [4, 5, 7, 8, 11, 31, INTERRUPT];
 
     die_with_host();
-    let (handler, restorer) = (on_trap as *const (), return_from_trap as *const ());
+    let handler = on_trap as *const ();
+    let restorer = return_from_trap as *const ();
     let blocked = 1 << (INTERRUPT - 1);
     // This is Linux's `struct sigaction`. The 8 in the calls below is the size of its mask.
     let action = [handler as usize, SIGINFO_RESTORER_ONSTACK, restorer as usize, blocked];
@@ -155,7 +156,8 @@ fn enable_dispatch() {
         return;
     }
 
-    let (start, end) = (gate_start as *const () as usize, gate_end as *const () as usize);
+    let start = gate_start as *const () as usize;
+    let end = gate_end as *const () as usize;
     // SAFETY: the call takes no pointer that is ever followed.
     check(unsafe { call!(nr::PRCTL, PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start) });
 }

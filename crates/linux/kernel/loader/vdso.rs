@@ -64,7 +64,8 @@ pub(crate) use image;
 
 /// Returns a clock's reading in nanoseconds, advanced by the reads since the thread was resumed.
 pub fn read(clock: usize) -> u64 {
-    let (clocks, reads) = (&shared().clocks, &shared().reads);
+    let clocks = &shared().clocks;
+    let reads = &shared().reads;
     let total = || reads[MONOTONIC].load(Relaxed) + reads[WALL].load(Relaxed);
     // A thread that only reads clocks must still let the others run. The trap resets the counts.
     if total() >= shared().max_reads.load(Relaxed).into() {

@@ -207,7 +207,8 @@ impl Remote {
 
     /// Maps private memory that is filled with zeros, in place of whatever is there.
     pub(crate) fn map_zeros(&self, range: Range<usize>, protection: i32) -> SysResult<()> {
-        let (address, len) = (Addr(range.start), range.len());
+        let address = Addr(range.start);
+        let len = range.len();
         let flags = MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE;
         self.map(Mapping { address, len, protection, flags, file: None }).map(drop)
     }

@@ -58,7 +58,8 @@ where
         machines: impl IntoIterator<Item = &Machine>,
         op: Op,
     ) -> Vec<Result<Ret, Failure>> {
-        let (op, mut results) = (to_data(&op), Vec::new());
+        let op = to_data(&op);
+        let mut results = Vec::new();
         for machine in machines {
             let mut result = self.shared.call(machine.id, op.clone(), Self::result).await;
             for _ in 1..TRIES {

@@ -190,14 +190,17 @@ impl Arguments {
             self.options.extend(faults::check(&list));
             self.options.extend(quote!(options.available_during = #list;));
         } else if TIMES.iter().any(|name| meta.path.is_ident(name)) {
-            let (field, nanos) = (&meta.path, nanos(&string("5s")?)?);
+            let field = &meta.path;
+            let nanos = nanos(&string("5s")?)?;
             let time = quote!(::core::time::Duration::from_nanos(#nanos));
             self.options.extend(quote!(options.#field = ::core::option::Option::Some(#time);));
         } else if LISTS.iter().any(|name| meta.path.is_ident(name)) {
-            let (field, list) = (&meta.path, meta.value()?.parse::<ExprArray>()?);
+            let field = &meta.path;
+            let list = meta.value()?.parse::<ExprArray>()?;
             self.options.extend(quote!(options.#field = &#list;));
         } else if SWITCHES.iter().any(|name| meta.path.is_ident(name)) {
-            let (field, value) = (&meta.path, meta.value()?.parse::<LitBool>()?);
+            let field = &meta.path;
+            let value = meta.value()?.parse::<LitBool>()?;
             self.options.extend(quote!(options.#field = #value;));
         } else if meta.path.is_ident("posix") {
             if meta.value()?.parse::<LitBool>()?.value {
@@ -243,7 +246,8 @@ impl Arguments {
 
 /// Parses `(signature = "…", message = "…")`.
 fn known_failure(meta: &ParseNestedMeta<'_>) -> Result<proc_macro2::TokenStream, Error> {
-    let (mut signature, mut message) = (String::new(), String::new());
+    let mut signature = String::new();
+    let mut message = String::new();
     meta.parse_nested_meta(|key| {
         let text = match key.path.get_ident().map(ToString::to_string).as_deref() {
             Some("signature") => &mut signature,

@@ -118,7 +118,8 @@ impl Mutation {
 
     /// Applies [`Mutation::fate`] to each effect.
     fn transform<N: Node, L>(&self, effects: &mut Vec<(Effect<N>, L)>) {
-        let (mut late, mut at) = (Vec::new(), 0);
+        let mut late = Vec::new();
+        let mut at = 0;
         while let Some((effect, _)) = effects.get_mut(at) {
             match self.fate(effect.kind(), effect.carried()) {
                 Fate::Stays => at += 1,

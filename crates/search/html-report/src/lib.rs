@@ -66,7 +66,8 @@ mod tests {
     #[test]
     fn a_written_page_is_an_ordinary_file_and_the_only_one() {
         let folder = tempfile::tempdir().expect("a directory");
-        let (page, plain) = (folder.path().join("new/page.html"), folder.path().join("plain"));
+        let page = folder.path().join("new/page.html");
+        let plain = folder.path().join("plain");
         write(&page, "old").and_then(|()| write(&page, "new")).expect("it is writable");
         fs::write(&plain, "").expect("it is writable");
         let permissions = |path| fs::metadata(path).expect("it exists").permissions();

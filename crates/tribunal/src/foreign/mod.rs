@@ -60,7 +60,8 @@ impl Stray {
 
         cx.mark("a message to a node that does not exist");
         self.0.get_or_insert_with(|| {
-            let (me, last) = (cx.me(), NodeId(nodes - 1));
+            let me = cx.me();
+            let last = NodeId(nodes - 1);
             format!("{me} sends {message:?} to {to}, but the nodes are n0 to {last}")
         });
     }

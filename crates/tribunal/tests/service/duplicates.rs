@@ -129,7 +129,8 @@ async fn scripted(trial: Trial) -> Vec<(&'static str, Vec<&'static str>)> {
     let _peers = trial.nodes("peer", 2..=2);
     let other = trial.node("other").address();
     let ends = Ends::default();
-    let (record, first) = (ends.clone(), Arc::new(Mutex::new(BTreeMap::new())));
+    let record = ends.clone();
+    let first = Arc::new(Mutex::new(BTreeMap::new()));
     let ask = move |request: Request, Ask(script)| {
         let to_other = request.client.server == other;
         let was = *first.lock().expect("no panic").entry(request.id).or_insert(to_other);

@@ -78,7 +78,8 @@ fn two_workers_of_a_runtime_race_without_an_await() {
 
 /// Numbers its requests like [`count`], but takes the lock once to read and once to write.
 async fn number_in_two_steps(address: SocketAddr) -> std::io::Result<()> {
-    let (listener, last) = (TcpListener::bind(address).await?, Arc::new(Mutex::new(0)));
+    let listener = TcpListener::bind(address).await?;
+    let last = Arc::new(Mutex::new(0));
     loop {
         let ((mut stream, _), last) = (listener.accept().await?, last.clone());
         tokio::spawn(async move {

@@ -238,7 +238,8 @@ async fn replaces_a_store(trial: Trial, is_careful: bool) {
         let file = machine.folder().join("ids");
         let peer = other.address();
         machine.serve(move |address| {
-            let (file, must_copy) = (file.clone(), is_careful && own.has_joined());
+            let file = file.clone();
+            let must_copy = is_careful && own.has_joined();
             async move {
                 if must_copy {
                     save(&file, &request(peer, READ).await?, Bug::None).await?;

@@ -108,7 +108,8 @@ async fn a_request_from_the_body_tests_the_restart(trial: Trial) {
 #[tribunal::test(seeds = 30, faults = "crash,restart,power_loss")]
 #[ignore = "slow"]
 async fn a_machine_without_faults_is_never_restarted(trial: Trial) {
-    let (spared, other) = (trial.node("spared"), trial.node("other"));
+    let spared = trial.node("spared");
+    let other = trial.node("other");
     spared.limit_faults("none");
     let lock = spared.folder().join("lock");
     spared.serve(move |address| {

@@ -38,7 +38,9 @@ pub fn for_each(run: impl Fn(u64, Case)) {
 
 /// Makes one client's requests, each under a timeout as in Tribunal.
 pub async fn client(leader: SocketAddr, starts: Vec<Duration>) {
-    let (began, mut link, mut last) = (Instant::now(), None, 0);
+    let began = Instant::now();
+    let mut link = None;
+    let mut last = 0;
     for (value, start) in (0..).zip(starts) {
         sleep_until(began + start).await;
         let request = async {

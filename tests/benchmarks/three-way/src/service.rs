@@ -102,7 +102,8 @@ pub async fn serve(followers: Vec<SocketAddr>) -> io::Result<()> {
 async fn answer(mut client: Link, state: Shared) -> io::Result<()> {
     loop {
         let request = client.receive().await?;
-        let (key, value) = (number(&request, 1), number(&request, 2));
+        let key = number(&request, 1);
+        let value = number(&request, 2);
         let (done, committed) = oneshot::channel();
         let index = {
             let state = &mut *state.lock().unwrap();

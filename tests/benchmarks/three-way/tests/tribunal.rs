@@ -35,7 +35,9 @@ async fn run(trial: Trial, at_least: Duration, outages: &[(Duration, Duration)])
     let ask = keep_connection(
         async |client: Client| Ok((client.id, Link::connect(client.server).await?)),
         async move |(id, link): &mut (u16, Link), (key, value): (u8, u32)| {
-            let (start, index, end) = (now(), link.put(key, value).await?, now());
+            let start = now();
+            let index = link.put(key, value).await?;
+            let end = now();
             if let Some((start, end)) = start.zip(end) {
                 REQUESTS.lock().unwrap().push((*id, start, end.saturating_sub(start)));
             }

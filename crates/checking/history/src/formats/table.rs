@@ -188,14 +188,16 @@ impl<'a> Source<'a> for Table<'a> {
         &self,
         assumptions: &Assumptions,
     ) -> impl Iterator<Item = Result<(usize, Value<'a>), Misread>> + use<'a> {
-        let (table, body) = (self.clone(), self.body.as_bytes());
+        let table = self.clone();
+        let body = self.body.as_bytes();
         let cells = Cells {
             quotes_strings: memchr::memmem::find(body, &[self.separator, b'"', b'"', b'"'])
                 .is_some(),
             decimal_comma: self.separator == b';',
             assumptions: assumptions.clone(),
         };
-        let (mut rows, mut row) = (reader(self.body, self.separator), StringRecord::new());
+        let mut rows = reader(self.body, self.separator);
+        let mut row = StringRecord::new();
         let (mut at, mut line) = (0, self.above.matches('\n').count() + 1);
         std::iter::from_fn(move || {
             loop {
@@ -226,7 +228,8 @@ impl<'a> Source<'a> for Table<'a> {
     fn has_whole_numbers(&self, name: &str) -> bool {
         let is_time = |column: &Column<'_>| column.name.eq_ignore_ascii_case(name);
         let Some(index) = self.columns.iter().position(is_time) else { return false };
-        let (mut rows, mut row) = (reader(self.body, self.separator), StringRecord::new());
+        let mut rows = reader(self.body, self.separator);
+        let mut row = StringRecord::new();
         let mut is_header = true;
         while let Ok(true) = rows.read_record(&mut row) {
             let cell = row.get(index).unwrap_or_default().trim();

@@ -251,7 +251,8 @@ impl Oracle<'_> {
         result: usize,
         comparison: &'a Comparison,
     ) -> Result<Vec<Occurrence<'a>>, Verdict> {
-        let (initial, output) = (self.initial()?, &*comparison.model.output);
+        let initial = self.initial()?;
+        let output = &*comparison.model.output;
         let changes = comparison.alignment.changes.iter();
         let changed_words = changes.flat_map(|change| output.words_of(&change.model));
         let changed_slots: BTreeSet<u64> = changed_words.map(|word| word.field.slot).collect();

@@ -53,7 +53,8 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
     };
     let tests: Vec<_> = arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?;
     let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;
-    let (stop, mut code) = (progress::stop_on_interrupt()?, exit::HOLDS);
+    let stop = progress::stop_on_interrupt()?;
+    let mut code = exit::HOLDS;
     let mut cases = Vec::new();
     for (index, test) in tests.iter().enumerate() {
         let started = Instant::now();

@@ -133,7 +133,8 @@ fn settings_are_normalized() {
 
 #[test]
 fn old_archives_link_their_repeated_layers() {
-    let (add, remove) = (Layer::new().file("a", "1"), Layer::new().whiteout("a"));
+    let add = Layer::new().file("a", "1");
+    let remove = Layer::new().whiteout("a");
     let image = image_of([add.clone(), remove, add]);
     // The link comes first, so that the layer is not in the cache yet.
     let manifest =
@@ -144,7 +145,8 @@ fn old_archives_link_their_repeated_layers() {
 
 #[test]
 fn docker_25_archives_are_layouts_with_a_manifest() {
-    let (fixture, image) = (Fixture::new(), sample());
+    let fixture = Fixture::new();
+    let image = sample();
     let layout = fixture.path("layout");
     image.write_layout(&layout, "latest");
     let save = |config: String| {
@@ -232,7 +234,8 @@ fn pax_headers_override_the_entry() {
 #[test]
 fn long_names_and_sparse_files_of_gnu_tar_are_read() {
     let fixture = Fixture::new();
-    let (root, long) = (fixture.path("root"), "n".repeat(200));
+    let root = fixture.path("root");
+    let long = "n".repeat(200);
     fs::create_dir_all(root.join(&long)).unwrap();
     let file = File::create(root.join(&long).join("sparse")).unwrap();
     (1..8).for_each(|n| file.write_all_at(b"data", n * 70_000).unwrap());

@@ -34,7 +34,8 @@ impl FileSystem {
     /// Returns the changes to shared files. Each top-level entry is named after one of the
     /// [`tops`](Self::tops).
     pub(super) fn shared_changes(&mut self) -> Image {
-        let (tops, mut seen) = (self.tops(), node::Set::new());
+        let tops = self.tops();
+        let mut seen = node::Set::new();
         let mut walk = Walk::new(self, false);
         for (name, top) in tops {
             if walk.fs[top].mount != Mount::System && !walk.fs.is_in_image(top) && seen.insert(top)
@@ -93,7 +94,8 @@ impl<'a> Walk<'a> {
                 && current != *original
                 && current.is_none_or(|inode| self.fs[inode].is_directory())
             {
-                let (name, content) = (name.clone(), Content::Removed);
+                let name = name.clone();
+                let content = Content::Removed;
                 self.entries.push(Entry { parent, name, mode: 0, metadata: None, content });
             }
         }
@@ -108,15 +110,16 @@ impl<'a> Walk<'a> {
 
     /// Adds an inode if it has changed, or if it is a directory with changes below it.
     fn add(&mut self, parent: Option<usize>, name: Vec<u8>, id: Ino, is_new: bool) {
-        let (inode, index) = (&self.fs[id], self.entries.len());
+        let inode = &self.fs[id];
+        let index = self.entries.len();
         let has_changed = is_new || inode.changed != inode.created;
         let content = match &inode.body {
             Body::Directory(_) => Content::Directory,
             _ if !has_changed => return,
             _ if self.first_names.contains_key(&id) => Content::HardLink(self.first_names[&id]),
             Body::File(file) if file.host_path().is_some() => {
-                let (mut pages, bytes) =
-                    (Pages::default(), file.read(0, u64::MAX).unwrap_or_default());
+                let mut pages = Pages::default();
+                let bytes = file.read(0, u64::MAX).unwrap_or_default();
                 if !bytes.is_empty() {
                     pages.apply(&Write::Data { offset: 0, bytes });
                 }
@@ -127,7 +130,8 @@ impl<'a> Walk<'a> {
             Body::Fifo => Content::Fifo,
             Body::ProcLink(_) | Body::Device(_) | Body::Socket => return,
         };
-        let (mode, metadata) = (inode.mode, Some((inode.owner, inode.modified.seconds)));
+        let mode = inode.mode;
+        let metadata = Some((inode.owner, inode.modified.seconds));
         self.entries.push(Entry { parent, name, mode, metadata, content });
         if has_changed {
             self.fs.observe(id, Observation::Status);
@@ -182,7 +186,8 @@ impl Kernel {
         for path in [self.fs.host.working_directory.clone(), self.fs.host.program.clone()] {
             self.fs.portable(path.as_os_str());
         }
-        let (tops, mut inodes) = (self.fs.tops(), Vec::<Option<Ino>>::new());
+        let tops = self.fs.tops();
+        let mut inodes = Vec::<Option<Ino>>::new();
         for entry in &changes.entries {
             inodes.push(match entry.parent {
                 Some(index) => inodes[index]

@@ -130,7 +130,8 @@ impl Kernel {
     /// Removes the maps in a range of addresses, and adds `new` if it is given. This does not
     /// allocate if there is nothing to remove or add.
     pub(crate) fn replace_maps(&mut self, addresses: Range<usize>, new: Option<Map>) {
-        let (process, maps) = (self.current(), &mut self.fs.maps.files);
+        let process = self.current();
+        let maps = &mut self.fs.maps.files;
         let removed: Vec<_> =
             maps.extract_if(.., |map| map.overlaps(process, &addresses)).collect();
         maps.extend(new);

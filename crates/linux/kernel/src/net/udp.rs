@@ -137,7 +137,8 @@ impl Kernel {
             let shared = both(Opt::SO_REUSEADDR) || both(Opt::SO_REUSEPORT);
             !shared && overlap((&binding, common), (&other.binding, &other.common))
         };
-        let (machine, ports) = (common.machine, &mut self.net.udp_ports);
+        let machine = common.machine;
+        let ports = &mut self.net.udp_ports;
         let port = match address.port() {
             0 => ports.ephemeral(machine, |_| false),
             port => Some(port).filter(|_| !ports.holders(machine, port).any(conflicts)),
@@ -407,7 +408,8 @@ impl Kernel {
         };
         if !read.peek {
             socket.charged -= datagram.cost();
-            let (here, peer) = (socket.common.machine, Some(datagram.sender));
+            let here = socket.common.machine;
+            let peer = Some(datagram.sender);
             self.record_transfer(here, Activity::Receive, peer, None, &datagram.bytes);
         }
         let Datagram { from, to, class, hops, bytes, .. } = datagram;
@@ -453,7 +455,8 @@ impl Kernel {
         let socket = &mut self.net.udp[id];
         // As on Linux, this takes effect even if it fails.
         socket.common.shutdown.add(how);
-        let (file, peer) = (socket.common.file, socket.peer);
+        let file = socket.common.file;
+        let peer = socket.peer;
         self.notify(file, ANY);
         peer.map(drop).ok_or(Errno(libc::ENOTCONN))
     }

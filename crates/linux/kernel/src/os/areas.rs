@@ -78,7 +78,8 @@ fn parse(line: &str) -> Option<Area> {
 
     let sharing = match path {
         MemoryFile::PATH => {
-            let (inode, offset) = (inode.parse().ok()?, hex(offset)? as u64);
+            let inode = inode.parse().ok()?;
+            let offset = hex(offset)? as u64;
             Sharing::Memory { inode, offset, is_shared: mode.contains('s') }
         }
         // All forks are meant to share the cache of scanned binaries, and it changes no run.

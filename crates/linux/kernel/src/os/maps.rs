@@ -13,7 +13,8 @@ use std::ptr::without_provenance_mut;
 /// Maps a whole file for reading, until the process ends. Nothing may write to it any more: it has
 /// no name, or is the code of a running program.
 pub(crate) fn map_forever(file: &std::fs::File) -> io::Result<&'static [u8]> {
-    let (len, fd) = (file.metadata()?.len() as usize, file.as_raw_fd());
+    let len = file.metadata()?.len() as usize;
+    let fd = file.as_raw_fd();
     // SAFETY: without `MAP_FIXED`, the call affects no existing memory.
     let start =
         unsafe { libc::mmap(std::ptr::null_mut(), len, libc::PROT_READ, libc::MAP_PRIVATE, fd, 0) };
@@ -79,7 +80,8 @@ fn mapped(address: *mut c_void) -> SysResult<Addr> {
 /// # Panics
 /// Panics if the host is out of memory.
 pub(crate) fn make_private(addresses: Range<usize>, file: &impl AsFd, offset: u64) {
-    let (address, fd) = (without_provenance_mut(addresses.start), file.as_fd().as_raw_fd());
+    let address = without_provenance_mut(addresses.start);
+    let fd = file.as_fd().as_raw_fd();
     let protection = libc::PROT_READ | libc::PROT_WRITE;
     let flags = libc::MAP_PRIVATE | libc::MAP_FIXED | libc::MAP_NORESERVE;
     // SAFETY: the range comes from the simulation's table of maps, which every `munmap`, `mremap`

@@ -103,8 +103,10 @@ impl ProcessMemory {
         if len == 0 {
             return Ok(());
         }
-        let (local, remote) = ([local.expose_provenance(), len], [remote.0, len]);
-        let (local, remote) = (local.as_ptr() as usize, remote.as_ptr() as usize);
+        let local = [local.expose_provenance(), len];
+        let remote = [remote.0, len];
+        let local = local.as_ptr() as usize;
+        let remote = remote.as_ptr() as usize;
         // SAFETY: both vectors are alive, and the caller vouches for the local range. The real
         // kernel checks the remote one.
         match unsafe { raw::syscall(number, [self.0 as usize, local, 1, remote, 1, 0]) } {

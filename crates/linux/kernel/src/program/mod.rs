@@ -308,7 +308,8 @@ impl Programs {
     /// Returns the memory of a thread's process.
     pub(crate) fn memory(&mut self, thread: ThreadId) -> Remote {
         let Task { pid, real, .. } = self.task(thread);
-        let (pid, real) = (*pid, real.clone());
+        let pid = *pid;
+        let real = real.clone();
         Remote::new(real, self.process(pid).space.clone())
     }
 

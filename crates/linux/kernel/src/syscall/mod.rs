@@ -79,7 +79,8 @@ impl Call<'_> {
 
     /// Like [`block`](Self::block), until the wall or monotonic clock shows `reading`.
     fn block_until<T>(&mut self, channels: &[Channel], wall: bool, reading: u64) -> SysResult<T> {
-        let (now, event) = (self.kernel.now, Event::Timeout(self.thread));
+        let now = self.kernel.now;
+        let event = Event::Timeout(self.thread);
         self.progress.deadline = None;
         let blocked = self.block(channels, None);
         self.progress.deadline = Some(self.machine().when(now, wall, reading));

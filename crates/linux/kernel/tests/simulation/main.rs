@@ -222,7 +222,9 @@ fn raw_calls_are_still_trapped_after_a_program_has_started() {
 fn end_of_stack() -> usize {
     // SAFETY: the first call initializes the attributes, and the others write only to locals.
     unsafe {
-        let (mut attributes, mut address, mut size) = (std::mem::zeroed(), null_mut(), 0);
+        let mut attributes = std::mem::zeroed();
+        let mut address = null_mut();
+        let mut size = 0;
         assert_eq!(libc::pthread_getattr_np(libc::pthread_self(), &raw mut attributes), 0);
         libc::pthread_attr_getstack(&raw const attributes, &raw mut address, &raw mut size);
         libc::pthread_attr_destroy(&raw mut attributes);

@@ -161,7 +161,9 @@ fn fork_servers(
     proxies.retain(|name| !options.client_kind.is_system() && !is_passed(name));
 
     Ok(move |stderr: OpenStream| {
-        let (test, disks, proxies) = (test.clone(), disks.clone(), proxies.clone());
+        let test = test.clone();
+        let disks = disks.clone();
+        let proxies = proxies.clone();
         Pool::new(move || {
             let mut server = test.start(Role::ForkServer, |command| {
                 execution::disable_aslr(command.stderr(stderr()));

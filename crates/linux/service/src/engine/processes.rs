@@ -292,7 +292,9 @@ impl Processes {
 
     /// Returns the request for a cold run.
     pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
-        let (case, deadline, shown) = (case.to_owned(), self.limits.deadline, Shown::default());
+        let case = case.to_owned();
+        let deadline = self.limits.deadline;
+        let shown = Shown::default();
         let attempt = Attempt::default();
         Request { case, course, attempt, deadline, detail, snapshots: None, logs: false, shown }
     }

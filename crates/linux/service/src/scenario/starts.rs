@@ -245,7 +245,8 @@ pub(crate) mod tests {
             settings.start = Some(Start { seed: Some(8), clients_at_us: 50_000, only_loads: false })
         });
         let call = |id: u32| {
-            let (at, op) = (ms(100 + 100 * u64::from(id)), Data::Text(id.to_string()));
+            let at = ms(100 + 100 * u64::from(id));
+            let op = Data::Text(id.to_string());
             Call { id, at, client: id as u16 % 2, to: NodeId(0), op }
         };
         ServiceCase {

@@ -110,7 +110,8 @@ impl Counterexample {
         let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
         let nodes = words::plural(self.nodes, "node");
         let size = self.size();
-        let (anomaly, digest) = (&self.anomaly, repro::hex(self.small_digest));
+        let anomaly = &self.anomaly;
+        let digest = repro::hex(self.small_digest);
         format!(
             "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"
         )

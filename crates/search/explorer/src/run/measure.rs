@@ -150,8 +150,10 @@ mod tests {
 
     #[test]
     fn a_metric_is_the_same_in_whatever_order_its_parts_come() {
-        let (low, high) = (of(0..500), of(500..1_000));
-        let (mut one, mut other) = (low.clone(), high.clone());
+        let low = of(0..500);
+        let high = of(500..1_000);
+        let mut one = low.clone();
+        let mut other = high.clone();
         one.append(&high);
         other.append(&low);
         let expected = "1000 samples, p50 500ns, p90 900ns, p99 990ns, max 1µs";

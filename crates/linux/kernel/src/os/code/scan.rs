@@ -206,7 +206,8 @@ mod tests {
     #[test]
     fn only_whole_instructions_are_sites() {
         let constant = [0xb8, 0xf0, 0xff, 0x07, 0x00]; // mov eax, 0x7fff0
-        let (swap, swap_registers) = ([0x87, 0x07], [0x87, 0xd9]);
+        let swap = [0x87, 0x07];
+        let swap_registers = [0x87, 0xd9];
         let found = offsets(&[&constant, &LOCK_INC, &swap, &swap_registers, &RET], "f");
         assert_eq!(found, [(5, Access::Update), (8, Access::Update)]);
     }
@@ -222,7 +223,8 @@ mod tests {
 
     #[test]
     fn a_plain_move_is_a_site_only_where_a_symbol_says_so() {
-        let (spill, load) = ([0x48, 0x8b, 0x44, 0x24, 0xf8], [0x48, 0x8b, 0x00]);
+        let spill = [0x48, 0x8b, 0x44, 0x24, 0xf8];
+        let load = [0x48, 0x8b, 0x00];
         let code = [&spill[..], &load, &RET];
         assert_eq!(offsets(&code, "_ZN4core4sync6atomic11atomic_load17h"), [(5, Access::Load)]);
         assert_eq!(offsets(&code, "_ZN4shop4load17h"), []);

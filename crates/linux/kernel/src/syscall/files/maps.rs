@@ -73,7 +73,8 @@ pub(crate) fn mmap(
         MAP_SHARED | MAP_SHARED_VALIDATE => true,
         _ => return fail(libc::EINVAL),
     };
-    let (inode, stores) = (opened.inode, shared && protection & PROT_WRITE != 0);
+    let inode = opened.inode;
+    let stores = shared && protection & PROT_WRITE != 0;
     let is_sealed = call.kernel.fs[inode].file().is_ok_and(|file| file.is_sealed(WRITE_SEALS));
     let may_write = opened.is_writable() && !is_sealed;
     if !opened.is_readable() || stores && !may_write {
@@ -89,7 +90,9 @@ pub(crate) fn mmap(
     let address = call.memory.map(Mapping { address, len, protection, flags, file })?;
     let addresses = pages(call, address, len)?;
     let map = backing.map(|_| {
-        let (addresses, machine, process) = (addresses.clone(), call.here, call.kernel.current());
+        let addresses = addresses.clone();
+        let machine = call.here;
+        let process = call.kernel.current();
         Map { addresses, inode, offset, machine, process, shared, may_write }
     });
     if stores && let Ok(file) = call.kernel.fs[inode].file() {
@@ -166,7 +169,8 @@ fn shared_files(call: &Call<'_>, addresses: Range<usize>) -> Vec<(Ino, bool)> {
 }
 
 pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i32) -> SysResult {
-    let (addresses, decision) = (pages(call, address, len)?, MADVISE.decide(advice)?);
+    let addresses = pages(call, address, len)?;
+    let decision = MADVISE.decide(advice)?;
     let of_file = call.kernel.maps_within(addresses.clone()).next().is_some();
     let is_locked = call.is_locked(&addresses);
     match advice {

@@ -66,7 +66,8 @@ struct Ring {
 struct Page([u8; 4096]);
 
 fn request<T>(opcode: u16, file: &File, buffer: *const [T], offset: i64) -> Iocb {
-    let (fd, len) = (file.as_raw_fd(), buffer.len());
+    let fd = file.as_raw_fd();
+    let len = buffer.len();
     Iocb { opcode, fd, buffer: buffer.expose_provenance(), len, offset, ..Iocb::default() }
 }
 
@@ -138,7 +139,8 @@ fn requests_read_write_and_sync() {
     compare(|root| {
         let context = Context::new(8).unwrap();
         let file = create(&root.join("file"), 0);
-        let (mut seen, mut bytes) = (Vec::new(), [0_u8; 16]);
+        let mut seen = Vec::new();
+        let mut bytes = [0_u8; 16];
         let parts = [b"ab", b"cd"].map(|part| [part.as_ptr().expose_provenance(), part.len()]);
         let halves = [0, 8].map(|start| [(&raw mut bytes[start]).expose_provenance(), 3]);
         let write = request(PWRITE, &file, b"hello".as_slice(), 2);
@@ -168,7 +170,8 @@ fn mistakes_are_refused() {
         let read_only = File::open(root.join("file")).unwrap();
         let directory = File::open(root).unwrap();
         let write = request(PWRITE, &file, b"hello".as_slice(), 0);
-        let (mut seen, mut taken) = (Vec::new(), 1_usize);
+        let mut seen = Vec::new();
+        let mut taken = 1_usize;
         see!(
             seen,
             [0, 1 << 20, 1 << 30].map(|events| Context::new(events).err()),
@@ -200,10 +203,11 @@ fn mistakes_are_refused() {
 #[isolated::test]
 fn direct_writes_notify_an_eventfd() {
     compare(|root| {
-        let (context, file) =
-            (Context::new(1).unwrap(), create(&root.join("file"), libc::O_DIRECT));
+        let context = Context::new(1).unwrap();
+        let file = create(&root.join("file"), libc::O_DIRECT);
         c!(posix_fallocate(file.as_raw_fd(), 0, 8192)).unwrap();
-        let (page, eventfd) = (Box::new(Page([7; 4096])), c!(eventfd(0, 0)).unwrap() as i32);
+        let page = Box::new(Page([7; 4096]));
+        let eventfd = c!(eventfd(0, 0)).unwrap() as i32;
         let write = request(PWRITE, &file, page.0.as_slice(), 4096);
         let write = Iocb { rw_flags: libc::RWF_DSYNC, flags: 1, eventfd, ..write };
 
@@ -225,7 +229,8 @@ fn direct_writes_notify_an_eventfd() {
 #[isolated::test]
 fn a_program_can_take_events_from_the_ring() {
     compare(|root| {
-        let (context, file) = (Context::new(1).unwrap(), create(&root.join("file"), 0));
+        let context = Context::new(1).unwrap();
+        let file = create(&root.join("file"), 0);
         let requests = &mut [Iocb { data: 42, ..request(PWRITE, &file, b"abc".as_slice(), 0) }];
         context.submit(requests).unwrap();
 
@@ -267,10 +272,13 @@ fn a_wait_ends_at_a_completion_or_a_signal() {
         handle(libc::SIGUSR1, note, libc::SA_RESTART);
         block(&[libc::SIGUSR1]);
         c!(raise(libc::SIGUSR1)).unwrap();
-        let (mut event, empty_set) = (Event::default(), 0_u64);
+        let mut event = Event::default();
+        let empty_set = 0_u64;
         let mask = [(&raw const empty_set).expose_provenance(), size_of::<u64>()];
-        let (one, forever) = (1_usize, null::<libc::timespec>());
-        let (array, mask) = (&raw mut event, mask.as_ptr());
+        let one = 1_usize;
+        let forever = null::<libc::timespec>();
+        let array = &raw mut event;
+        let mask = mask.as_ptr();
         (completed, c!(syscall(SYS_IO_PGETEVENTS, context.0, one, one, array, forever, mask)))
     });
 }
@@ -401,7 +409,8 @@ fn a_truncation_and_the_end_of_a_process_wait_for_direct_writes() {
         }));
         let first_byte = fs::read(&path).unwrap()[0];
 
-        let (context, requests) = (Context::new(1).unwrap(), &mut [Iocb { offset: 4096, ..write }]);
+        let context = Context::new(1).unwrap();
+        let requests = &mut [Iocb { offset: 4096, ..write }];
         context.submit(requests).unwrap();
         file.set_len(512).unwrap();
         (status, first_byte, context.reap(1, 1, None), file.metadata().unwrap().len())
@@ -460,7 +469,8 @@ fn a_poll_completes_when_its_file_is_ready() {
 
         // Linux may report `POLLRDNORM` even if it was not asked for.
         let input = &mut [poll_request(reader, libc::POLLIN | libc::POLLRDNORM)];
-        let (address, mut event) = (input.as_ptr(), Event::default());
+        let address = input.as_ptr();
+        let mut event = Event::default();
         let mut cancel = || c!(syscall(libc::SYS_io_cancel, context.0, address, &raw mut event));
         see!(seen, context.submit(input), context.reap(1, 1, Some(TICK)));
         see!(seen, write_byte(writer), context.reap(1, 1, None), read_byte(reader));

@@ -9,7 +9,8 @@ use std::os::fd::AsRawFd as _;
 use std::ptr::null_mut;
 
 fn lock(file: &File, command: i32, byte: usize) -> Result<i64, i32> {
-    let (l_type, l_start) = (F_WRLCK as i16, byte as i64);
+    let l_type = F_WRLCK as i16;
+    let l_start = byte as i64;
     c!(fcntl(file.as_raw_fd(), command, &libc::flock { l_type, l_start, l_len: 1, ..zeroed() }))
 }
 
@@ -41,7 +42,8 @@ fn one_process_in_a_cycle_of_record_locks_gets_edeadlk() {
 #[isolated::test]
 fn any_close_drops_record_locks_but_not_a_flock() {
     compare(|directory| {
-        let (mut seen, open) = (Vec::new(), || File::create(directory.join("file")).unwrap());
+        let mut seen = Vec::new();
+        let open = || File::create(directory.join("file")).unwrap();
         let flock = |file: &File| c!(flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB));
         let probe = || {
             let is_free = [lock(&open(), F_SETLK, 0).is_ok(), flock(&open()).is_ok()];
@@ -57,7 +59,8 @@ fn any_close_drops_record_locks_but_not_a_flock() {
 /// Takes every kind of lock through one descriptor, and probes them through the other.
 fn lock_in_every_way([first, second]: [i32; 2]) -> Vec<String> {
     let record = |fd: i32, command: i32, kind: i32| {
-        let (l_type, l_whence) = (kind as i16, libc::SEEK_END as i16);
+        let l_type = kind as i16;
+        let l_whence = libc::SEEK_END as i16;
         let mut lock = libc::flock { l_type, l_whence, l_start: 3, l_len: 2, ..zeroed() };
         let result = c!(fcntl(fd, command, &raw mut lock));
         result.map(|_| (lock.l_type, lock.l_start, lock.l_len, lock.l_pid.signum()))

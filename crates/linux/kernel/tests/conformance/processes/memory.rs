@@ -46,7 +46,8 @@ fn futexes_work_in_shared_maps() {
 #[isolated::test]
 fn maps_grow_and_bad_addresses_are_errors() {
     compare(|_| {
-        let (mut seen, first) = (Vec::new(), map(MAP_PRIVATE | MAP_ANONYMOUS, -1));
+        let mut seen = Vec::new();
+        let first = map(MAP_PRIVATE | MAP_ANONYMOUS, -1);
         first.store(3, SeqCst);
         let moved = c!(mremap(first.as_ptr().cast(), 4096, 1 << 20, libc::MREMAP_MAYMOVE)).unwrap();
         let address = moved as *mut libc::c_void;
@@ -64,7 +65,9 @@ fn maps_grow_and_bad_addresses_are_errors() {
 #[isolated::test]
 fn a_map_grows_in_place_and_holes_are_errors() {
     compare(|_| {
-        let (mut seen, flags, mut resident) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS, [0; 4]);
+        let mut seen = Vec::new();
+        let flags = MAP_PRIVATE | MAP_ANONYMOUS;
+        let mut resident = [0; 4];
         let start = c!(mmap(null_mut(), 4 << 12, PROT_READ, flags, -1, 0)).unwrap();
         let page = |index: i64| (start + (index << 12)) as *mut libc::c_void;
         see!(seen, c!(munmap(page(1), 2 << 12)), c!(mincore(page(0), 2 << 12, &mut resident[0])));
@@ -92,8 +95,10 @@ fn a_store_through_a_map_changes_the_modification_time() {
 #[isolated::test]
 fn locked_pages_are_not_discarded() {
     compare(|_| {
-        let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
-        let (page, locked) = (map(flags, -1), map(flags | libc::MAP_LOCKED, -1));
+        let mut seen = Vec::new();
+        let flags = MAP_PRIVATE | MAP_ANONYMOUS;
+        let page = map(flags, -1);
+        let locked = map(flags | libc::MAP_LOCKED, -1);
         let advise = |word: &AtomicU32, advice| c!(madvise(word.as_ptr().cast(), 4096, advice));
         let discard = |word: &AtomicU32| {
             (word.swap(1, SeqCst), advise(word, libc::MADV_DONTNEED), word.load(SeqCst))
@@ -111,11 +116,14 @@ fn locked_pages_are_not_discarded() {
 #[isolated::test]
 fn maps_can_grow_down_and_can_lose_their_data() {
     compare(|_| {
-        let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
+        let mut seen = Vec::new();
+        let flags = MAP_PRIVATE | MAP_ANONYMOUS;
         see!(seen, map(flags | libc::MAP_GROWSDOWN, -1).swap(1, SeqCst));
         let fd = c!(memfd_create(c"name".as_ptr(), 0)).unwrap() as i32;
         c!(ftruncate(fd, 4096)).unwrap();
-        let (kept, other, mut byte) = (map(MAP_SHARED, fd), map(MAP_SHARED, fd), 0_u8);
+        let kept = map(MAP_SHARED, fd);
+        let other = map(MAP_SHARED, fd);
+        let mut byte = 0_u8;
         see!(seen, other.swap(7, SeqCst), c!(munmap(other.as_ptr().cast(), 4096)));
         see!(seen, c!(pread(fd, (&raw mut byte).cast(), 1, 0)), byte);
         see!(seen, c!(madvise(kept.as_ptr().cast(), 4096, libc::MADV_REMOVE)), kept.load(SeqCst));

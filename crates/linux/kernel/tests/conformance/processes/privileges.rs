@@ -26,7 +26,8 @@ fn as_a_user(body: fn(&mut Vec<String>)) -> String {
 fn privileged_calls_fail() {
     compare(|_| {
         as_a_user(|seen| {
-            let (missing, root) = (c"/no/such/place".as_ptr(), c"/".as_ptr());
+            let missing = c"/no/such/place".as_ptr();
+            let root = c"/".as_ptr();
             see!(seen, c!(chroot(missing)), c!(chroot(root)), c!(setgroups(0, null())));
             see!(seen, c!(mount(missing, root, c"none".as_ptr(), 0, null())), c!(swapoff(missing)));
             see!(seen, c!(unshare(libc::CLONE_NEWNS)), c!(unshare(0)), c!(unshare(libc::CLONE_FS)));

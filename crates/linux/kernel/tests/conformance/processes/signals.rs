@@ -25,7 +25,8 @@ pub(super) fn handled() -> Vec<(i32, i32)> {
 pub(super) fn handle(signal: i32, handler: Handler, flags: i32) {
     // A handler must not allocate.
     HANDLED.lock().unwrap().reserve(100);
-    let (sa_sigaction, sa_flags) = (handler as usize, flags | libc::SA_SIGINFO);
+    let sa_sigaction = handler as usize;
+    let sa_flags = flags | libc::SA_SIGINFO;
     let action = libc::sigaction { sa_sigaction, sa_flags, ..zeroed() };
     c!(sigaction(signal, &action, null_mut())).unwrap();
 }
@@ -61,7 +62,8 @@ fn a_handler_interrupts_or_restarts_a_call() {
     }
     compare(|_| {
         let (mut seen, [reader, writer]) = (Vec::new(), pipe());
-        let (long, mut left) = (timespec { tv_sec: 100, tv_nsec: 500_000_000 }, zeroed());
+        let long = timespec { tv_sec: 100, tv_nsec: 500_000_000 };
+        let mut left = zeroed();
         handle(SIGALRM, note, 0);
         see!(seen, alarmed(|| read_byte(reader)), handled());
         see!(seen, alarmed(|| c!(write(writer, vec![0_u8; 1 << 20].as_ptr().cast(), 1 << 20))));
@@ -79,8 +81,12 @@ fn a_handler_interrupts_or_restarts_a_call() {
 #[isolated::test]
 fn blocked_signals_wait_and_merge() {
     compare(|_| {
-        let (mut seen, mut pending, own) = (Vec::new(), set(&[]), std::process::id() as i32);
-        let (queued, mut info, now) = (libc::SIGRTMIN(), zeroed::<siginfo_t>(), zeroed());
+        let mut seen = Vec::new();
+        let mut pending = set(&[]);
+        let own = std::process::id() as i32;
+        let queued = libc::SIGRTMIN();
+        let mut info = zeroed::<siginfo_t>();
+        let now = zeroed();
         [SIGUSR1, SIGUSR2, queued].into_iter().for_each(|signal| handle(signal, note, 0));
         block(&[SIGUSR1, SIGUSR2, queued]);
         [queued, SIGUSR2, SIGUSR1]
@@ -167,7 +173,8 @@ fn a_handler_on_its_own_stack_can_repair_a_fault() {
         skip_fault(context, unsafe { info.si_addr() } as u64 + 1);
     }
     compare(|_| {
-        let (mut seen, memory) = (Vec::new(), vec![0_u8; 1 << 16].leak());
+        let mut seen = Vec::new();
+        let memory = vec![0_u8; 1 << 16].leak();
         let stack = |ss_size| libc::stack_t { ss_sp: memory.as_ptr() as _, ss_flags: 0, ss_size };
         see!(
             seen,
@@ -184,8 +191,11 @@ fn a_handler_on_its_own_stack_can_repair_a_fault() {
 #[isolated::test]
 fn timers_expire_and_repeat() {
     compare(|_| {
-        let (mut seen, mut timer, mut info) = (Vec::new(), null_mut(), zeroed::<siginfo_t>());
-        let (mut alarm, mut current) = (zeroed::<libc::itimerval>(), zeroed::<libc::itimerspec>());
+        let mut seen = Vec::new();
+        let mut timer = null_mut();
+        let mut info = zeroed::<siginfo_t>();
+        let mut alarm = zeroed::<libc::itimerval>();
+        let mut current = zeroed::<libc::itimerspec>();
         see!(seen, c!(alarm(100)), c!(getitimer(libc::ITIMER_REAL, &mut alarm)));
         see!(seen, alarm.it_value.tv_sec > 90, wait(spawn(|| c!(alarm(0)).unwrap() as i32)));
         see!(seen, c!(alarm(0)).unwrap() > 90, c!(setitimer(9, &alarm, null_mut())));
@@ -206,14 +216,17 @@ fn timers_expire_and_repeat() {
 #[isolated::test]
 fn queued_signals_keep_their_order_and_their_values() {
     compare(|_| {
-        let (mut seen, own, first) = (Vec::new(), std::process::id() as i32, libc::SIGRTMIN());
+        let mut seen = Vec::new();
+        let own = std::process::id() as i32;
+        let first = libc::SIGRTMIN();
         let value = |number: usize| libc::sigval { sival_ptr: number as _ };
         block(&[SIGUSR1, first, first + 1]);
         for (index, signal) in [first + 1, first, SIGUSR1].repeat(2).into_iter().enumerate() {
             see!(seen, c!(sigqueue(own, signal, value(index))));
         }
         see!(seen, c!(pthread_sigqueue(libc::pthread_self(), first + 1, value(9))));
-        let (all, mut info) = (set(&[SIGUSR1, first, first + 1]), zeroed::<siginfo_t>());
+        let all = set(&[SIGUSR1, first, first + 1]);
+        let mut info = zeroed::<siginfo_t>();
         while let Ok(signal) = c!(sigtimedwait(&all, &mut info, &zeroed())) {
             // SAFETY: a queued signal has a value.
             see!(seen, signal, info.si_code, unsafe { info.si_value() }.sival_ptr);

@@ -27,7 +27,8 @@ fn setting(value: Duration, interval: Duration) -> itimerspec {
 
 /// Starts a timer whose signal carries `value`.
 fn start(clock: i32, (signal, value): (i32, usize), flags: i32, setting: itimerspec) -> timer_t {
-    let (mut event, mut timer) = (zeroed::<libc::sigevent>(), null_mut());
+    let mut event = zeroed::<libc::sigevent>();
+    let mut timer = null_mut();
     (event.sigev_signo, event.sigev_value.sival_ptr) = (signal, value as _);
     c!(timer_create(clock, &mut event, &mut timer)).unwrap();
     c!(timer_settime(timer, flags, &setting, null_mut())).unwrap();
@@ -59,7 +60,8 @@ fn each_timer_queues_its_own_signal() {
 #[isolated::test]
 fn a_periodic_timer_keeps_its_phase_and_counts_overruns() {
     compare(|_| {
-        let (mut seen, mut current) = (Vec::new(), zeroed::<itimerspec>());
+        let mut seen = Vec::new();
+        let mut current = zeroed::<itimerspec>();
         block(&[SIGALRM]);
         let past = setting(now(CLOCK_REALTIME) - 2500 * SECOND, 1000 * SECOND);
         let timer = start(CLOCK_REALTIME, (SIGALRM, 0), TIMER_ABSTIME, past);
@@ -91,7 +93,9 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
         while now(CLOCK_PROCESS_CPUTIME_ID) < end {}
     }
     compare(|_| {
-        let (mut seen, mut own, mut times) = (Vec::new(), 0, zeroed::<libc::tms>());
+        let mut seen = Vec::new();
+        let mut own = 0;
+        let mut times = zeroed::<libc::tms>();
         let it_value = libc::timeval { tv_sec: 0, tv_usec: 50_000 };
         [libc::SIGPROF, SIGALRM].into_iter().for_each(|signal| handle(signal, note, 0));
         c!(setitimer(libc::ITIMER_PROF, &libc::itimerval { it_value, ..zeroed() }, null_mut()))
@@ -125,7 +129,8 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
             usage(libc::RUSAGE_CHILDREN),
             c!(clock_getcpuclockid(0x7ff_ffff, &mut own))
         );
-        let (child, mut reaped) = (spawn(|| (compute(TICK), 0).1), zeroed::<libc::rusage>());
+        let child = spawn(|| (compute(TICK), 0).1);
+        let mut reaped = zeroed::<libc::rusage>();
         see!(seen, c!(wait4(child, null_mut(), 0, &mut reaped)).is_ok(), reaped.ru_maxrss > 0);
         see!(seen, (TICK / 2..5 * TICK).contains(&usage(libc::RUSAGE_CHILDREN)));
         seen
@@ -134,9 +139,10 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
 
 /// Waits in various ways for 100 seconds from now, and returns how long each wait has taken.
 fn wait_in_every_way() -> Vec<u64> {
-    let (began, until) = (now(CLOCK_MONOTONIC), now(CLOCK_REALTIME) + 100 * SECOND);
-    let (absolute, relative) =
-        (setting(until, Duration::ZERO), setting(100 * SECOND, Duration::ZERO));
+    let began = now(CLOCK_MONOTONIC);
+    let until = now(CLOCK_REALTIME) + 100 * SECOND;
+    let absolute = setting(until, Duration::ZERO);
+    let relative = setting(100 * SECOND, Duration::ZERO);
     let timerfd = |flags, setting| {
         let fd = c!(timerfd_create(CLOCK_REALTIME, 0)).unwrap() as i32;
         c!(timerfd_settime(fd, flags, &setting, null_mut())).unwrap();

@@ -164,7 +164,8 @@ impl Scenario for Agreement {
 #[test]
 fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
     use FaultKind::{Crash, Cut, Loss, Pause, Retire};
-    let (brief, base) = (Duration::from_millis(5), Shape::default);
+    let brief = Duration::from_millis(5);
+    let base = Shape::default;
     let only = |kinds: &[FaultKind]| Shape { faults: Faults::of(kinds), may_lose: 1, ..base() };
     let shapes = [
         base(),
@@ -179,10 +180,14 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
         only(&[Retire]),
     ];
     for shape in shapes {
-        let (scenario, narrow) = (Agreement { shape }, CaseOptions::default());
-        let (runner, space) = (Runner::new(&scenario, None), Space::new(&scenario, &narrow));
+        let scenario = Agreement { shape };
+        let narrow = CaseOptions::default();
+        let runner = Runner::new(&scenario, None);
+        let space = Space::new(&scenario, &narrow);
         let pool = Pool::new(&space, 40, &mut SeededChoices::new(0));
-        let (shape, mut kinds, mut interrupted) = (&scenario.shape, Faults::NONE, 0);
+        let shape = &scenario.shape;
+        let mut kinds = Faults::NONE;
+        let mut interrupted = 0;
         for seed in (0..300).map(Seed) {
             let (case, outcome) = scheduled::run(&runner, &space, &pool, seed).expect("valid");
             let again = runner.judge(&case);
