@@ -6,6 +6,7 @@ const FILE: &str = "seeds = 1\n[machines.db]\nrun = 'sleep 1d'\nready = 80\n[wor
 
 #[test]
 fn each_mistake_has_its_line() {
+    let long_name = format!("[machines.{}]", "a".repeat(61));
     for (line, text, message) in [
         (1, "seed = 1", "unknown key `seed`, expected one of `seeds`"),
         (1, "seeds = ", ""),
@@ -14,6 +15,8 @@ fn each_mistake_has_its_line() {
         (1, "fault_period = '500y'", "expected a time"),
         (1, "env = { 'A=B' = 'c' }", "environment variable"),
         (2, "[machines.'größe']", "host name"),
+        (2, "[machines.'a+b']", "letters, digits, - or _"),
+        (2, long_name.as_str(), "at most 60 characters"),
         (2, "[machines.localhost]", "reserved"),
         (1, "expected = 'fails'", "or a signature"),
         (1, "ignore = [{ signature = 'lost' }]", "expected a signature"),

@@ -187,8 +187,12 @@ fn check_name(group: Group<'_>) -> Result<(), Mistake> {
 
     let name = group.host();
     let starts_well = is_service || name.starts_with(char::is_alphabetic);
-    if !name.chars().all(is_allowed) || !starts_well || name.len() > MAX_GROUP_NAME {
-        let why = "expected a host name: an ASCII letter, then letters, digits or -";
+    if !name.chars().all(is_allowed) || !starts_well {
+        let why = "expected a host name: an ASCII letter, then letters, digits, - or _";
+        return mistake(group.key, why);
+    }
+    if name.len() > MAX_GROUP_NAME {
+        let why = format!("expected a host name of at most {MAX_GROUP_NAME} characters");
         return mistake(group.key, why);
     }
     if is_reserved(name, group.table.count.is_some()) {
