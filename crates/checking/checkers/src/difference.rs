@@ -119,6 +119,14 @@ pub fn has_field(message: &str) -> bool {
     message.contains(LABEL)
 }
 
+/// Returns the lines of a message that show the differing results: those between its first line,
+/// which is a summary, and the field.
+#[doc(hidden)]
+pub fn details_in(message: &str) -> impl Iterator<Item = &str> {
+    let label = LABEL.trim_start_matches('\n').trim_end();
+    message.lines().skip(1).take_while(move |line| !line.starts_with(label))
+}
+
 /// Adds to the message of a longer run what differed in the `first` run. Earlier releases reported
 /// only that, so their signatures must still match.
 pub fn with_earlier(message: &str, first: &str) -> String {

@@ -28,14 +28,15 @@ impl<'a> Watched<'a> {
         self.credentials.borrow_mut().extend(entry.reply.credentials.iter().cloned());
     }
 
-    pub(super) fn mask<'t>(&self, texts: impl IntoIterator<Item = &'t mut String>) {
+    /// Replaces the credentials that were noted so far in these texts.
+    pub(super) fn redact<'t>(&self, texts: impl IntoIterator<Item = &'t mut String>) {
         mask_credentials(&self.credentials.borrow(), texts);
     }
 
-    pub(super) fn mask_ruling(&self, ruling: &mut Ruling) {
+    pub(super) fn redact_ruling(&self, ruling: &mut Ruling) {
         let later = ruling.later.as_mut().map(|later| &mut later.anomaly.message);
-        self.mask(message_mut(&mut ruling.verdict).into_iter().chain(later));
-        self.mask(ruling.facts.iter_mut().flat_map(|fact| fact.text_mut()));
+        self.redact(message_mut(&mut ruling.verdict).into_iter().chain(later));
+        self.redact(ruling.facts.iter_mut().flat_map(|fact| fact.text_mut()));
     }
 }
 
