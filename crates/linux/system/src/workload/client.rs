@@ -7,6 +7,9 @@
 //!
 //! The setup, the script and `final` are followed in the same way. [`turns`](super::turns) decides
 //! when an operation may start.
+//!
+//! A test may have commands such as `write` and `read` instead of a program. Tribunal then formats
+//! the same lines of JSON itself, so that one set of rules records the operations of both.
 
 use super::commands::{Attempt, Success};
 use super::plan::Line;
@@ -16,7 +19,7 @@ use super::{HISTORY, Run};
 use crate::history::Entry;
 use explorer::output::one_line;
 use explorer::story::plural;
-use futures_util::future::{FutureExt as _, join, maybe_done};
+use futures_util::future::maybe_done;
 use node::NodeId;
 use serde_json::Value;
 use serial_oracle::json;
@@ -50,11 +53,24 @@ struct Open {
     start: Duration,
 }
 
+impl Open {
+    fn call(&self) -> Call {
+        Call { id: self.operation.id(), is_admin: self.fields["admin"] == true }
+    }
+}
+
 /// A line that belongs in the history.
 struct HistoryLine {
     fields: Value,
     /// The id of its operation's call.
     call: u32,
+}
+
+/// The call that a line starts or ends.
+struct Call {
+    id: u32,
+    /// Whether its invocation has `"admin": true`. The checker must not see such an operation.
+    is_admin: bool,
 }
 
 impl<'a> Client<'a> {
@@ -95,7 +111,7 @@ impl<'a> Client<'a> {
                 tokio::select! {
                     biased;
                     written = driver.reports().read_from(client, HISTORY) => {
-                        self.read(&written.text).await;
+                        self.record_lines(&written.text).await;
                     }
                     () = &mut program => break program.as_mut().take_output(),
                 }
@@ -185,11 +201,11 @@ impl<'a> Client<'a> {
         let client = self.role.client();
         if self.run.workload.transactions.is_some() {
             let transaction = Transaction::new(self.run, self.role, line);
-            self.read(&transaction.invocation()).await;
-            self.read(&transaction.perform(client).await).await;
+            self.record_lines(&transaction.invocation()).await;
+            self.record_lines(&transaction.perform(client).await).await;
         } else {
             let attempt = Attempt::new(self.run, line);
-            self.read(&attempt.invocation()).await;
+            self.record_lines(&attempt.invocation()).await;
             self.end(attempt.perform(client).await).await;
         }
     }
@@ -197,12 +213,12 @@ impl<'a> Client<'a> {
     /// Records the start of an operation that is no line of the plan.
     pub(super) async fn begin(&mut self, attempt: &Attempt<'_>, server: NodeId) {
         self.turns.server.set(Some(server));
-        self.read(&attempt.invocation()).await;
+        self.record_lines(&attempt.invocation()).await;
     }
 
     /// Records the end of the latest operation.
     pub(super) async fn end(&mut self, result: Result<Success, String>) {
-        self.read(&Attempt::completion(result)).await;
+        self.record_lines(&Attempt::completion(result)).await;
     }
 
     /// Runs the program during a *shared start*, a boot that many cases reuse. The program may load
@@ -219,15 +235,16 @@ impl<'a> Client<'a> {
         set_gate_closed(self.run.workload.check.is_none());
         tokio::select! {
             biased;
-            ((), never) = join(program.map(drop), pending()) => never,
+            () = run_and_wait_forever(program) => {}
             () = driver.clients().bound() => {}
         }
         self.turns.start(driver.calls().is_paced()).await;
         set_gate_closed(false);
     }
 
-    /// Handles the lines of one write.
-    async fn read(&mut self, text: &str) {
+    /// Records the lines of one write by a program, or a line that Tribunal has formatted for one
+    /// of its own commands. Refuses the test if a line is invalid.
+    async fn record_lines(&mut self, text: &str) {
         let first = self.lines + 1;
         for line in text.lines().map(|line| line.trim_start_matches('\u{feff}').trim()) {
             self.lines += 1;
@@ -260,18 +277,12 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Starts or ends the operation of a line. `first` is the number of this write's first line.
-    ///
-    /// Returns `None` for an operation with `"admin": true`, which the checker must not see.
+    /// Records one line, and returns it in the form that the history needs. Returns `None` for an
+    /// admin operation. `first` is the number of this write's first line.
     async fn record(&mut self, line: &str, first: u32) -> Result<Option<HistoryLine>, String> {
-        const EXAMPLE: &str = r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#;
-        let mut fields = json::parse(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
-
-        // Each program numbers its own processes, but the history needs numbers that are unique.
-        let own = fields["process"].to_string();
-        let client = self.number();
-        let fresh = || self.run.history.borrow_mut().new_process(client);
-        let process = *self.processes.entry(own.clone()).or_insert_with(fresh);
+        let mut fields = parse_object(line)?;
+        let own_name = fields["process"].to_string();
+        let process = self.number_process(&own_name);
         fields["process"] = process.into();
 
         // The client has seen a refusal, but a copy of its request may have taken effect.
@@ -279,50 +290,67 @@ impl<'a> Client<'a> {
             fields["type"] = "info".into();
         }
 
-        let kind = fields["type"].as_str().unwrap_or_default().to_owned();
-        let is_admin =
-            self.open.get(&process).map_or(&fields, |open| &open.fields)["admin"] == true;
-        let completed = self.open.get(&process).map(|open| open.operation.id());
-        match (&*kind, self.open.remove(&process)) {
-            ("invoke", None) => self.invoke(process, &fields).await,
-            ("invoke", Some(Open { line, .. })) => {
-                return Err(format!(
-                    "the operation of line {line} has not completed: end it with \"ok\", \"fail\" \
-                     or \"info\", or give each thread its own \"process\""
-                ));
-            }
-            ("ok" | "fail" | "info", None) => return Err("expected an \"invoke\" first".into()),
-            // Both lines would get the same time, so the checker would see a wrong interval.
-            ("ok" | "fail" | "info", Some(open)) if open.line >= first => {
-                return Err("the invocation came in the same write: flush after each line".into());
-            }
-            ("ok" | "fail" | "info", Some(open)) => self.complete(open, &kind, &mut fields)?,
-            _ => return Err(r#"expected a "type": "invoke", "ok", "fail" or "info""#.into()),
-        }
-
+        let call = self.start_or_end(process, &mut fields, first).await?;
         if self.open.is_empty() {
             self.turns.has_copy.set(false);
         }
-        // An operation of unknown outcome never ends, so its process cannot go on.
-        if kind == "info" {
-            self.processes.remove(&own);
+        // An operation of unknown outcome never ends, so its process cannot go on. The program's
+        // next operation under the same name gets a new number.
+        if fields["type"] == "info" {
+            self.processes.remove(&own_name);
         }
 
-        // A program's own `time` and `index` would not compare with those of other programs.
+        self.set_time(&mut fields);
+        Ok(if call.is_admin { None } else { Some(HistoryLine { fields, call: call.id }) })
+    }
+
+    /// Returns the history's number for a process of this program. Each program names its own
+    /// processes, but the history needs numbers that are unique among all programs.
+    fn number_process(&mut self, own_name: &str) -> u32 {
+        let client = self.number();
+        let fresh = || self.run.history.borrow_mut().new_process(client);
+        *self.processes.entry(own_name.to_owned()).or_insert_with(fresh)
+    }
+
+    /// Gives a line the simulation's time, and removes its `index`. A program's own `time` and
+    /// `index` would not compare with those of other programs.
+    fn set_time(&self, fields: &mut Value) {
         fields["time"] = (self.run.driver.now().as_nanos() as u64).into();
         if let Some(object) = fields.as_object_mut() {
             object.remove("index");
         }
+    }
 
-        if is_admin {
-            return Ok(None);
+    /// Starts or ends a process's operation. Its invocations and completions must alternate.
+    async fn start_or_end(
+        &mut self,
+        process: u32,
+        fields: &mut Value,
+        first: u32,
+    ) -> Result<Call, String> {
+        let kind = fields["type"].as_str().unwrap_or_default().to_owned();
+        match (&*kind, self.open.remove(&process)) {
+            ("invoke", None) => Ok(self.invoke(process, fields).await),
+            ("invoke", Some(Open { line, .. })) => Err(format!(
+                "the operation of line {line} has not completed: end it with \"ok\", \"fail\" or \
+                 \"info\", or give each thread its own \"process\""
+            )),
+            ("ok" | "fail" | "info", None) => Err("expected an \"invoke\" first".into()),
+            // Both lines would get the same time, so the checker would see a wrong interval.
+            ("ok" | "fail" | "info", Some(open)) if open.line >= first => {
+                Err("the invocation came in the same write: flush after each line".into())
+            }
+            ("ok" | "fail" | "info", Some(open)) => {
+                let call = open.call();
+                self.complete(open, &kind, fields)?;
+                Ok(call)
+            }
+            _ => Err(r#"expected a "type": "invoke", "ok", "fail" or "info""#.into()),
         }
-        let call = completed.or(self.open.get(&process).map(|open| open.operation.id()));
-        Ok(call.map(|call| HistoryLine { fields, call }))
     }
 
     /// Takes a call for a process's new operation, and adds that to the story.
-    async fn invoke(&mut self, process: u32, fields: &Value) {
+    async fn invoke(&mut self, process: u32, fields: &Value) -> Call {
         let is_busy = !self.open.is_empty();
         let turn = self.turns.take(is_busy).await;
         let mut text = describe(fields, &["key", "value"], json::show);
@@ -336,8 +364,11 @@ impl<'a> Client<'a> {
             let kind = Some(json::word(&fields["f"]));
             self.run.driver.evidence().report(Event::Attempt { by: self.role, kind });
         }
-        self.open
-            .insert(process, Open { operation, line: self.lines, fields: fields.clone(), start });
+
+        let open = Open { operation, line: self.lines, fields: fields.clone(), start };
+        let call = open.call();
+        self.open.insert(process, open);
+        call
     }
 
     /// Ends an operation with a completion of this `kind`, which may leave out `f` and `key`.
@@ -373,6 +404,21 @@ impl<'a> Client<'a> {
         };
         driver.calls().end(open.operation, result);
         Ok(())
+    }
+}
+
+/// Runs a program, and stays pending after its exit. A `select!` can thus keep the program running
+/// while it waits for something else, and an early exit does not end that wait.
+async fn run_and_wait_forever(program: impl Future) {
+    program.await;
+    pending::<()>().await;
+}
+
+/// Parses a line of the history, which must be one JSON object.
+fn parse_object(line: &str) -> Result<Value, String> {
+    match json::parse(line) {
+        Ok(fields) if fields.is_object() => Ok(fields),
+        _ => Err(r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#.into()),
     }
 }
 
