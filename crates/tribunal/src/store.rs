@@ -71,14 +71,15 @@
 //! A failure is [shrunk and saved](crate#read-and-replay-a-failure). For each lost write, the
 //! report has its file and offset, the line that wrote it, and the sync that was missing or late.
 
+mod legacy;
+
 pub use store::{Batch, KeyValue, Log, Result, Sweep};
 
-use explorer::page::{Inside, Run};
-use explorer::serde::Deserialize;
-use explorer::subject::{Cases, Error, Export, SavedCase, Subject};
-use explorer::{Budget, Replayed, Verdict, repro};
+use self::legacy::{LegacyCommand, Output};
+use explorer::subject::{Error, Subject};
+use explorer::{Budget, Verdict};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::result::Result as StdResult;
 use test_runner::overrides::{self, UNLIMITED};
 use test_runner::{Settings, print};
@@ -119,18 +120,22 @@ impl test_runner::Test for StoreTest<'_> {
         // workloads.
         let budget = overrides::apply(Budget::seeds(0), expects_pass);
         let seeds = if budget.time.is_some() { UNLIMITED } else { workloads.into() };
-        let budget = Budget { seeds, ..budget };
-        let saved = self.manifest.join("tests/repros");
-        let expected = None;
-        let seed = None;
-        let package = None;
-        Settings { budget, expects_pass, expected, shrinks: true, seed, saved, package }
+
+        Settings {
+            budget: Budget { seeds, ..budget },
+            expects_pass,
+            expected: None,
+            shrinks: true,
+            seed: None,
+            saved: self.manifest.join("tests/repros"),
+            package: None,
+        }
     }
 
     fn with_subject(
         &self,
         budget: Budget,
-        _: bool,
+        _loud: bool,
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> StdResult<(), Error> {
         if budget.narrow.faults.is_some() || !budget.except.is_empty() {
@@ -156,60 +161,17 @@ impl test_runner::Test for StoreTest<'_> {
     fn legacy_command(&self, command: &str) -> StdResult<u8, String> {
         let command: LegacyCommand =
             serde_json::from_str(command).map_err(|error| error.to_string())?;
-        let mut result = Ok((0, String::new()));
+
+        let mut output = Output::default();
         store::with_subject(self.name, self.sweep, &Budget::seeds(0), &mut |subject| {
-            result = command.run(self.name, subject.cases());
+            output = command.run(self.name, subject.cases());
         })?;
-        let (code, text) = result.unwrap_or_else(|error| match error {
-            Error::File(text) => (74, text),
-            _ => (65, error.to_string()),
-        });
-        print(&text);
-        Ok(code)
+
+        print(&output.text);
+        Ok(output.exit_code)
     }
 
     fn exit(&self) -> fn(i32) -> ! {
         store::exit
-    }
-}
-
-/// A command of an earlier release's command line, which expects the output on standard error.
-#[derive(Deserialize)]
-#[serde(crate = "explorer::serde", rename_all = "snake_case")]
-enum LegacyCommand {
-    Replay { path: PathBuf },
-    View { path: PathBuf, out: PathBuf },
-    Export { path: PathBuf, out: PathBuf },
-}
-
-impl LegacyCommand {
-    /// Returns the exit code and the output.
-    fn run(&self, name: &str, cases: &dyn Cases) -> StdResult<(u8, String), Error> {
-        let (Self::Replay { path } | Self::View { path, .. } | Self::Export { path, .. }) = self;
-        let case = &SavedCase::read(path)?;
-        if let Self::Export { out, .. } = self {
-            let export = Export { machine: None, crash: None, to: out.clone() };
-            return Ok((0, cases.export(case, &export)?));
-        }
-        let replay = cases.replay(case, true)?;
-        let verdict = &replay.outcome.verdict;
-        let names = &replay.names;
-        let events = &replay.events;
-        if let Self::View { out, .. } = self {
-            let title = name.to_owned();
-            let command = format!("tribunal replay {}", path.display());
-            let inside = &Inside::default().with_story(&replay.story);
-            let page = Run { title, verdict, command, facts: Vec::new(), names, events, inside };
-            return Ok((0, repro::write(out, &page.html())?.display().to_string()));
-        }
-        let (code, result) = match &replay.replayed {
-            Replayed::Passes => (0, "passes".to_owned()),
-            Replayed::Reproduces => (1, "reproduces".to_owned()),
-            Replayed::Drifted(why) => (2, format!("drifted: {why}")),
-        };
-        Ok((
-            code,
-            format!("{}\n  verdict  {verdict}\n  replay   {result}", replay.story.join("\n")),
-        ))
     }
 }
