@@ -1,7 +1,11 @@
 //! Preemptions between two instructions, in plain tests and in the closures of a trial.
+//!
+//! An uncontended lock or an atomic makes no system call, so Tribunal has two other ways to stop a
+//! thread there: it single-steps the thread, or it sets *breakpoints* on atomic instructions. The
+//! first tests check that this finds races, and the others that it does not break correct code.
 
-use super::solo::{assert_has, failure};
-use super::{asks, count, counted, named, repeated};
+use super::solo::{assert_has, failure as plain_failure};
+use super::{asks, count, counted, failure as trial_failure, named, repeated};
 use std::hint::spin_loop;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
@@ -17,9 +21,16 @@ use tribunal::{Trial, plain};
 /// Runs a function on two threads, with the numbers 0 and 1.
 fn both(work: impl Fn(usize) + Sync) {
     let work = &work;
-    thread::scope(|threads| (0..2).for_each(|number| drop(threads.spawn(move || work(number)))));
+    thread::scope(|threads| {
+        for number in 0..2 {
+            threads.spawn(move || work(number));
+        }
+    });
 }
 
+/// Takes the seat if it is free. This has a race: it releases the lock after the check.
+///
+/// It is never inlined, because a test expects its name in the report, as the preemption's place.
 #[inline(never)]
 fn take_seat(guests: &Mutex<Vec<usize>>, guest: usize) {
     if guests.lock().expect("no guest panics").is_empty() {
@@ -27,6 +38,7 @@ fn take_seat(guests: &Mutex<Vec<usize>>, guest: usize) {
     }
 }
 
+/// Lets two guests compete for one seat, and panics if both get it.
 fn give_one_seat() {
     let guests = Mutex::new(Vec::new());
     both(|guest| take_seat(&guests, guest));
@@ -43,7 +55,7 @@ fn holds_when_stepped(name: &'static str, function: fn()) {
 #[test]
 fn a_check_and_an_act_under_two_locks_shrink_to_one_preemption() {
     let name = "service::instructions::a_check_and_an_act_under_two_locks_shrink_to_one_preemption";
-    let report = failure(name, "", give_one_seat);
+    let report = plain_failure(name, "", give_one_seat);
     assert_has(&report, &["two guests have the seat", ", 1 preemption ", "take_seat"]);
 }
 
@@ -51,7 +63,7 @@ fn a_check_and_an_act_under_two_locks_shrink_to_one_preemption() {
 fn a_closure_of_a_trial_is_stepped_under_pause() {
     let name = "service::instructions::a_closure_of_a_trial_is_stepped_under_pause";
     let test = Test { faults: "pause", seeds: 1000, ..named(name) };
-    let report = super::failure(&test, async |trial: Trial| {
+    let report = trial_failure(&test, async |trial: Trial| {
         trial.node("seats").serve(async |address| {
             give_one_seat();
             count(address).await
@@ -66,7 +78,7 @@ fn a_closure_of_a_trial_is_stepped_under_pause() {
 fn two_workers_of_a_runtime_race_without_an_await() {
     let name = "service::instructions::two_workers_of_a_runtime_race_without_an_await";
     let test = Test { faults: "pause", seeds: 1000, shrink: false, ..named(name) };
-    let report = super::failure(&test, async |trial: Trial| {
+    let report = trial_failure(&test, async |trial: Trial| {
         trial.node("server").serve(number_in_two_steps);
         match repeated(&trial.clients(3, asks, counted).await) {
             Some(number) => Verdict::violated("test", "repeated", number.to_string()),
@@ -81,7 +93,8 @@ async fn number_in_two_steps(address: SocketAddr) -> std::io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     let last = Arc::new(Mutex::new(0));
     loop {
-        let ((mut stream, _), last) = (listener.accept().await?, last.clone());
+        let (mut stream, _) = listener.accept().await?;
+        let last = last.clone();
         tokio::spawn(async move {
             stream.read_u8().await?;
             let number = 1 + *last.lock().expect("no task panics");
@@ -91,8 +104,12 @@ async fn number_in_two_steps(address: SocketAddr) -> std::io::Result<()> {
     }
 }
 
+/// A breakpoint overwrites the start of its instruction, so a thread runs a copy of the instruction
+/// at another address instead. An instruction may address a static relative to its own address.
+/// Unless the copy's displacement is adjusted, the additions below then miss `COUNT`.
 #[test]
 fn a_static_is_reached_from_the_copy_of_its_instruction() {
+    // Each case runs in its own process, so this starts at 0 in every case.
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let name = "service::instructions::a_static_is_reached_from_the_copy_of_its_instruction";
     holds_when_stepped(name, || {
@@ -111,6 +128,8 @@ fn a_thread_that_spins_on_a_stopped_one_gives_way() {
             while is_locked.swap(true, Acquire) {
                 spin_loop();
             }
+            // Only the spin lock protects this increment. A swap is an atomic instruction and gets
+            // a breakpoint, so a thread can stop here with the lock while the other one spins.
             count.swap(count.load(Relaxed) + 1, SeqCst);
             is_locked.store(false, Release);
         });

@@ -6,6 +6,9 @@
 //! It also looks for the decisive step. A *continuation* replays the failing run up to a *branch
 //! point*, and goes on with a new seed and new faults. The decisive step is where the share of
 //! failing continuations rises most.
+//!
+//! [`Futures`] counts the continuations from one branch point, and a [`Turning`] is the interval
+//! between two neighboring branch points.
 
 use super::removals::{FailingRun, Removal, Variant, Wording};
 use crate::case::erased::AnyCase;
@@ -25,7 +28,8 @@ const CONTINUATIONS: u64 = 200;
 const MIN_CONTINUATIONS: u64 = 20;
 /// The maximum number of branch points.
 const BRANCH_POINTS: usize = 40;
-/// The maximum total of steps in all continuations.
+/// The budget of steps for all continuations, if each is as long as the failing run. A continuation
+/// may be up to [`MAX_GROWTH`] times as long, so the total can exceed this.
 const MAX_STEPS: u64 = 60_000_000;
 /// A continuation is stopped after this many times the steps of the failing run.
 const MAX_GROWTH: u64 = 20;

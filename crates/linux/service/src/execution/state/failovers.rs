@@ -40,7 +40,8 @@ pub(in crate::execution) struct Failovers {
 }
 
 struct Failures {
-    /// When the first of the failed calls began.
+    /// The start of the failed call that ended first. An overlapping call that failed later may
+    /// have begun earlier.
     since: u64,
     /// The servers whose failures only the outage explains.
     servers: BTreeSet<NodeId>,
