@@ -1,4 +1,4 @@
-//! The top-level modules of a layered crate import only the layers below them.
+//! Tests that each top-level module of a layered crate imports only its own layer and lower ones.
 
 use std::fs;
 use std::path::Path;
@@ -28,7 +28,8 @@ fn assert_layered(name: &str, layers: &[&str], forced: &[(&str, &str)]) {
     assert_eq!(upward, forced, "the layers of {name} are {layers:?}");
 }
 
-/// Rewrites a file's paths as if a top-level module were the whole crate.
+/// Rewrites a file's paths as if `module` were the whole crate: `crate::module::a` becomes
+/// `crate::a`, and other paths lose their `crate::`. An empty `module` changes nothing.
 fn rooted_at(module: &str, text: &str) -> String {
     if module.is_empty() {
         return text.to_owned();
@@ -39,9 +40,9 @@ fn rooted_at(module: &str, text: &str) -> String {
     pieces.collect::<Vec<_>>().join("crate::")
 }
 
-/// Returns what a file names in the crate root, through `crate::` or `super::`, that is not in its
-/// own layer or a lower one. The root's re-exports, globs and groups count, because they hide the
-/// layer.
+/// Returns the names that a file imports from the crate root, through `crate::` or `super::`, and
+/// that are not in its own layer or a lower one. A re-export, a glob or a group such as `crate::{a,
+/// b}` always counts as upward, because its path does not show the layer.
 fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
     let first_word = |text: &str| -> String {
         text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
@@ -124,8 +125,8 @@ fn the_execution_of_a_service_is_layered() {
     assert_layered("linux/service::execution", &[&base[..], &jobs, &entrances].concat(), &[]);
 }
 
-/// The oracle gets its logs as arguments, so it may name nothing that runs. `tidy` checks its
-/// manifest.
+/// The serial oracle gets its logs as arguments, so it must not use the simulator or do I/O.
+/// `tidy.rs` checks the dependencies in its manifest.
 #[test]
 fn the_oracle_is_pure() {
     let impure =

@@ -70,7 +70,8 @@ const LEFTOVERS: [(&str, &str); 8] = [
     (concat!("[al", "low("), "take #[expect(…, reason = \"…\")]: it goes when its cause does"),
 ];
 
-/// Words that the code uses in a sense of its own, which a user would not know.
+/// Words that the code uses in a sense of its own. Users would not know them, so no message may
+/// contain one.
 const PRIVATE_WORDS: [&str; 6] = ["aftershock", "brief", "exhibit", "narrow", "stage", "vacuous"];
 
 /// Returns the complaints about a file.
@@ -163,6 +164,7 @@ fn private_words(file: &File) -> Vec<String> {
     found
 }
 
+/// Checks that the kernel's tests use `#[isolated::test]`, which a simulation needs.
 fn isolation(file: &File) -> Vec<String> {
     if file.path.starts_with("crates/linux/kernel/tests/") && file.text.contains("#[test]") {
         return vec![format!("{}: a simulation needs #[isolated::test]", file.path)];
@@ -215,6 +217,7 @@ fn dependencies(manifest: &Table) -> Vec<String> {
     found
 }
 
+/// Returns whether the package `name` may depend on `used`, which is a crate of the catalog.
 fn may_use_catalog(name: &str, used: &str, manifest: &Table) -> bool {
     let plain = manifest.get("dependencies").and_then(|dependencies| dependencies.get(used));
     let optional = plain.is_none_or(|plain| plain.get("optional") == Some(&Value::Boolean(true)));
@@ -225,6 +228,7 @@ fn may_use_catalog(name: &str, used: &str, manifest: &Table) -> bool {
         || CATALOG_BINARIES.contains(&name) && optional
 }
 
+/// Checks a manifest's directory name and its dependencies against the tables above.
 fn layering(file: &File) -> Vec<String> {
     let manifest: Table = file.text.parse().expect("cargo has read it");
     let package = manifest.get("package").and_then(|package| package.get("name"));
@@ -283,6 +287,7 @@ fn files(ending: &str) -> Vec<File> {
     found
 }
 
+/// Fails the test if there are complaints, and lists them all.
 fn hold(complaints: impl IntoIterator<Item = String>) {
     let complaints: Vec<String> = complaints.into_iter().collect();
     assert!(complaints.is_empty(), "\n{}", complaints.join("\n"));

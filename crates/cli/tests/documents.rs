@@ -108,7 +108,7 @@ fn documents() -> Vec<(PathBuf, String)> {
     let pages = pages.map(|name| root.join(name));
     let mut docs = Vec::new();
     names::walk(&root.join("crates"), &mut docs);
-    // The other files there are tests' data.
+    // Below `crates`, only READMEs outside `tests` are documents. Other pages are test data.
     docs.retain(|path| path.ends_with("/README.md") && !path.contains("/tests/"));
     names::walk(&root.join("docs"), &mut docs);
     docs.sort();

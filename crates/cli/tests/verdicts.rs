@@ -31,7 +31,8 @@ fn main() {
     libtest_mimic::run(&Arguments::from_args(), trials).exit()
 }
 
-/// Ignores a test. libtest-mimic prints no reason for that, but it prints a test's kind.
+/// Marks a test as ignored. libtest-mimic cannot print a reason, so the reason becomes the test's
+/// kind, which it does print.
 fn ignored(trial: Trial, reason: &str) -> Trial {
     trial.with_kind(reason).with_ignored_flag(true)
 }
@@ -52,13 +53,14 @@ fn stem(path: &Path) -> String {
     path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Returns the values of the comments with a key.
+/// Returns the value of each comment of the form `# KEY: VALUE`.
 fn values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> {
     text.lines()
         .filter_map(move |line| line.strip_prefix("# ")?.strip_prefix(key)?.strip_prefix(": "))
 }
 
-/// Returns the test of a file, and that of its fix if it has one.
+/// Returns the test of a file. A comment `# fixed by: NAME=VALUE` adds a second test, which sets
+/// that variable and must pass.
 fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     let text = fs::read_to_string(file).expect("a system");
     let fixed = values(&text, "fixed by")
@@ -72,6 +74,8 @@ fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     fixed.chain([(name.to_owned(), text.clone())]).map(trial).collect()
 }
 
+/// Runs `tribunal test` on a copy of the file's directory, and checks the expectations in
+/// `comments`.
 fn run(file: &Path, comments: &str) -> Result<(), Failed> {
     let copy = tempfile::tempdir()?;
     fs::copy(directory("verdicts").join("web.py"), copy.path().join("web.py"))?;

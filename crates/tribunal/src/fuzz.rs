@@ -50,10 +50,12 @@ pub struct FuzzOptions {
 /// `cargo fuzz run TARGET FILE.toml`, the target replays it.
 ///
 /// # Panics
-/// If a case fails, which is how a target reports a find. The message has the trace of the shrunk
-/// case, its file, and the command that replays it. Also if the target checks nothing: of each
-/// 20,000 cases of a scenario, one must pass after a successful operation and an effective fault,
-/// and the first 500,000 must reach the scenario's marks.
+/// If a case fails, which is how a target reports a failure to libFuzzer. The message has the trace
+/// of the shrunk case, its file, and the command that replays it.
+///
+/// Also if the target checks nothing. Among every 20,000 cases of a scenario, at least one must
+/// pass with a successful operation and a fault that had an effect. The first 500,000 cases must
+/// reach the scenario's coverage marks.
 #[doc(alias("libfuzzer", "cargo-fuzz"))]
 #[track_caller]
 pub fn fuzz<S: Scenario>(scenario: &S, bytes: &[u8]) {
@@ -178,6 +180,7 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
         let case = case.filter(|case| reproduces(scenario, &case.repro, &case.anomaly.signature()));
         Ok(case.map(|case| if found.is_seeded { case } else { case.without_origin() }))
     };
+    // A failure that cannot be shrunk and replayed with its signature counts as nondeterminism.
     let Some((_, Ok(Some(failure)))) = failures.save_each(&drafts, shrink).next() else {
         drafts.clear();
         return nondeterminism(&name, &format!("it first failed with {}", finding.anomaly));

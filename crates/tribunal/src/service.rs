@@ -346,8 +346,8 @@ struct ServiceTest<'a> {
 }
 
 impl ServiceTest<'_> {
-    /// Returns the service that the test declares, and the engine for its cases. The `chosen` kinds
-    /// of faults replace those of the test.
+    /// Returns the service that the test declares, and the engine for its cases. If `loud`, the
+    /// nodes' output is shown. The `chosen` kinds of faults replace those of the test.
     fn declare(
         &self,
         loud: bool,
@@ -422,7 +422,8 @@ impl test_runner::Test for ServiceTest<'_> {
         service::run_in_process(self.test.name, self.body, path)
     }
 
-    /// The command has a whole command line, and expects its output on standard input's descriptor.
+    /// Runs a command from an earlier release's command line. `command` is JSON with the arguments
+    /// and the working directory. The caller expects the output on standard input's descriptor.
     #[cfg(feature = "cli")]
     fn legacy_command(&self, command: &str) -> Result<u8, String> {
         #[derive(explorer::serde::Deserialize)]

@@ -26,7 +26,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+/// A known-bad protocol, for tests that need a failure.
 const EXHIBIT: &str = "naive::register_without_write_back";
+/// A committed case that is marked as fixed, and passes with its saved digest.
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden.toml");
 const COMMANDS: [&str; 16] = [
     "test", "explore", "replay", "shrink", "view", "why", "check", "list", "init", "doctor",
@@ -50,7 +52,8 @@ struct Found {
 fn found() -> &'static Found {
     static FOUND: OnceLock<Found> = OnceLock::new();
     FOUND.get_or_init(|| {
-        // Under nextest, each test is a process with its own campaign.
+        // Under nextest, each test is a process that runs this search, so it needs its own
+        // directory.
         let test = std::thread::current().name().unwrap_or_default().replace(':', "-");
         let dir = scratch_dir(&format!("found-{test}"));
         let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--out", "r.jsonl"];
@@ -136,6 +139,7 @@ fn list_names_what_explore_takes() {
     for word in names.lines().chain(["send_before_force", "power_loss"]) {
         assert!(all.contains(word), "{word} is not listed");
     }
+    // A12 is a mutant of `two_phase_commit`, which only the list of that scenario shows.
     assert!(!all.contains("A12") && all.contains("list NAME"), "{all}");
 
     let one = ran(&["list", "two_phase_commit"]).exits(0).out;
@@ -311,6 +315,7 @@ fn replay_has_three_outcomes() {
 #[test]
 #[ignore = "slow"]
 fn control_characters_never_reach_the_terminal() {
+    // Escape sequences that would set the terminal's title and clear its screen.
     const NASTY: &str = "\x1b]0;title\x07\u{9b}2J";
     let signed = changed("nasty-signature", |table| {
         table.insert("signature".into(), NASTY.into());
@@ -360,6 +365,7 @@ fn refit_places_a_drifted_fault_again() {
     let places = faults.iter_mut().map(|fault| &mut fault["place"]);
     let effect =
         places.filter_map(|place| place.get_mut("effect")).next().expect("one at an effect");
+    // The run has far fewer effects, so the fault no longer matches an event.
     effect["nth"] = 9_999.into();
     let path = scratch_dir("refit").join("case.toml");
     fs::write(&path, table.to_string()).expect("a file");

@@ -27,6 +27,7 @@ pub fn matches(shown: &str, printed: &str) -> bool {
     shown.all(|shown| printed.any(|printed| has_words(shown, printed)))
 }
 
+/// Returns whether `printed` contains the words of `shown` in order, ignoring digits and `…`.
 fn has_words(shown: &str, mut printed: &str) -> bool {
     let mut words = shown.split(|c: char| c == '…' || c.is_whitespace() || c.is_ascii_digit());
     words.all(|word| printed.split_once(word).map(|(_, rest)| printed = rest).is_some())

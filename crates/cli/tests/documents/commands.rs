@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tribunal");
+/// The saved case that replaces placeholders such as `FILE` and `REPRO` in a command.
 const REPRO: &str = "tests/repros/mutants/two_phase_commit/send_before_force/c5538e8b.toml";
 /// The case that the README replays in a clone.
 const PAYMENT: &str = "tests/repros/naive/idempotency_check_then_act/b9a4f0c3.toml";
@@ -42,7 +43,8 @@ fn commands(text: &str, verbs: &[String]) -> Vec<String> {
     typed(text).chain(inline).collect()
 }
 
-/// The arguments of a command that this test runs. `None` if it needs a long build.
+/// Returns the arguments with which this test runs a documented command through `tribunal`. Returns
+/// `None` for a command that a CI script must run instead, such as `cargo test`.
 fn arguments<'a>(page: &Path, line: &'a str) -> Option<Vec<&'a str>> {
     // In an example's README, `cargo run` starts the reader's own program.
     let own = page.starts_with(root().join("examples"));
@@ -59,7 +61,8 @@ fn arguments<'a>(page: &Path, line: &'a str) -> Option<Vec<&'a str>> {
     (!matches!(words[..], [] | ["observe", _, ..])).then_some(words)
 }
 
-/// Returns the value for a placeholder. An unknown one is left as it is, so the command rejects it.
+/// Returns the value for the placeholder `word`, which follows the word `before` in the command
+/// `verb`. An unknown placeholder is left as it is, so the command rejects it.
 fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
     match (verb, before, word.trim_matches(['[', ']', '…', '\''])) {
         (_, "--engine", "NAME" | "ENGINE") => "heap",
@@ -181,6 +184,7 @@ impl Reader {
         if is_up { Ok(()) } else { Err("it did not come up".into()) }
     }
 
+    /// Runs a command, and returns an error unless it exits with the code that its arguments imply.
     fn run(&mut self, words: &[&str]) -> Result<(), String> {
         self.prepare(words);
         let is_broken = |word: &&str| *word == "--mutant" || word.starts_with("naive::");

@@ -13,7 +13,7 @@ use std::fs::{self, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::Command;
 
-/// The directories whose pages are guides.
+/// The pages, and the directories of pages, that count as guides.
 const GUIDES: [&str; 5] = [
     "docs/guides",
     "docs/reference/faults.md",
@@ -63,6 +63,7 @@ fn as_doctest(block: &str) -> Option<String> {
     Some(items.to_owned() + test.split_once("() {\n")?.1.strip_suffix("}\n")?)
 }
 
+/// Returns whether a block quotes a file in `QUOTABLE`, or a tutorial if its language is `text`.
 fn is_quote(language: &str, block: &str) -> bool {
     let (paths, extension, comment) = match language {
         "rust" | "rust,ignore" => (&QUOTABLE[..], ".rs", " //"),
@@ -93,7 +94,8 @@ fn validate(block: &str) -> Result<(), String> {
         let path = dir.path().join(name);
         OpenOptions::new().create(true).append(true).mode(0o755).open(path).expect("a program");
     }
-    // This fault is refused after the file is validated, and before anything starts.
+    // `reorder` is refused with exit code 64, after the file is validated and before anything
+    // starts. So that code means that the file is valid.
     let mut test = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     let output = test.args(["test", "--faults", "reorder"]).current_dir(&dir).output();
     let output = output.expect("the binary runs");

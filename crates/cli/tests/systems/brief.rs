@@ -1,15 +1,17 @@
-//! Reports without `--verbose`.
+//! Tests what a report shows by default, and what it leaves to `--verbose` and `--json`.
 
 use super::{IDLE, Project};
 use crate::common::{Ran, json, run};
 
+/// The labels of the lines that tell the reader what to run or open next.
 const COMMANDS: [&str; 5] = ["rerun", "replay", "why", "view", "files"];
 
+/// Runs a command without `TRIBUNAL_VERBOSE`, which `Project::command` sets.
 fn run_briefly(project: &Project, line: &str) -> Ran {
     run(project.command(line).env_remove("TRIBUNAL_VERBOSE"))
 }
 
-/// Returns those of `labels` with which a line of a report starts.
+/// Returns the `labels` that start a line of the report.
 fn present<'a>(labels: &[&'a str], ran: &Ran) -> Vec<&'a str> {
     let has = |label: &&str| ran.out.contains(&format!("\n  {label}  "));
     labels.iter().copied().filter(has).collect()
@@ -29,6 +31,7 @@ fn a_failure_has_its_signature_its_file_and_one_command() {
     assert_eq!(present(&COMMANDS, &verbose), COMMANDS, "{}", verbose.out);
 }
 
+/// Files saved in CI are discarded, so the report's one command reruns the seed.
 #[test]
 fn in_ci_that_command_needs_no_file() {
     let project = failing();

@@ -10,7 +10,8 @@ fn source(name: &str) -> String {
     fs::read_to_string(path).expect("a file")
 }
 
-/// Returns `FILE:LINE` for the first line of a program that has a text.
+/// Returns `at FILE:LINE` for the first line of the program `name` that contains `text`. `shown_as`
+/// is the file's name in the report.
 fn line_of(name: &str, shown_as: &str, text: &str) -> String {
     let index = source(name).lines().position(|line| line.contains(text)).expect("a line");
     format!("at {shown_as}:{}", index + 1)
@@ -35,8 +36,9 @@ fn each_race_shrinks_to_one_preemption_and_sound_code_holds() {
     ]);
 }
 
-/// Checks that the saved case fails after each of three edits, and passes after the last one. Each
-/// is a text and its replacement. `replay` builds the program, and replays the case.
+/// Checks that a saved case still fails after each of three harmless edits to `file`, and passes
+/// after the fourth, which fixes the race. Each edit is a text and its replacement. `replay` is the
+/// shell command that builds the program and replays the case.
 fn outlives_edits(project: &Project, file: &str, replay: &str, edits: [[&str; 2]; 4]) {
     let [harmless @ .., [bug, fix]] = edits;
     for [old, new] in harmless {
@@ -162,6 +164,7 @@ fn a_long_preemption_takes_the_interpreters_lock_from_python() {
     shell(&project, line).exits(1).mentions(&["an update was lost"]);
 }
 
+/// A program with one thread cannot race, so it is not single-stepped.
 #[test]
 fn a_lone_thread_is_never_stepped() {
     let passed = shell(&Project::empty(), "tribunal test --seeds 12 -- /bin/true").exits(0);
@@ -169,6 +172,8 @@ fn a_lone_thread_is_never_stepped() {
     passed.mentions(&["races between instructions are missed"]);
 }
 
+/// libtest's main thread only waits for the test, so a test without threads of its own counts as
+/// single-threaded.
 #[test]
 #[ignore = "slow"]
 fn the_thread_of_rusts_test_harness_is_no_rival() {

@@ -1,5 +1,7 @@
-//! `tribunal test`, in directories outside the checkout and with an empty `PATH`. The programs need
-//! `/usr/bin/python3`.
+//! End-to-end tests of `tribunal test`, and the helpers that they share.
+//!
+//! Each test runs in a directory outside the checkout, with an empty `PATH`. The simulated programs
+//! need `/usr/bin/python3`.
 
 #![cfg(all(systems, target_arch = "x86_64"))]
 
@@ -56,8 +58,11 @@ use tempfile::TempDir;
 /// A machine that does nothing.
 const IDLE: &str = "[machines.idle]\nrun = 'sleep 1d'\nready = 'true'\n";
 
-/// Shell functions with which a script reports. `assert TYPE MUST_HIT HIT CONDITION ID` writes what
-/// an Antithesis SDK would.
+/// Shell functions with which a script reports its results.
+///
+/// `entry TYPE F VALUE` appends a line to the history. `assert TYPE MUST_HIT HIT CONDITION ID`
+/// writes what an Antithesis SDK would. `checked` writes an assertion that holds, so that a case
+/// has a checked result and can pass.
 const FUNCTIONS: &str = r#"
 entry() { echo "{\"type\":\"$1\",\"f\":\"$2\",\"value\":${3:-null}$4}" >>"$TRIBUNAL_HISTORY"; }
 assert() {
@@ -84,8 +89,8 @@ while True:
             pass
 "#;
 
-/// Bash functions for that server's clients: `ask` sets `$type` and `$value`, and `call` also
-/// writes the history.
+/// Bash functions for clients of [`SERVER`]. `ask` sends a request, and sets `$type` and `$value`
+/// from the reply. `call` also records the operation in the history.
 const CALLS: &str = r#"
 . ./functions.sh
 trap '' PIPE
@@ -93,10 +98,12 @@ ask() { { echo $1 $2 >&3 && read -t 2 type value <&3; } 3<>/dev/tcp/db/7000; }
 call() { entry invoke $1 $2; if ask $1 $2; then entry $type $1 $value; else entry info $1 $2; fi; }
 "#;
 
+/// A temporary directory with a user's files, in which a test runs commands.
 struct Project(TempDir);
 
 impl Project {
     fn empty() -> Self {
+        // With this prefix, every test covers a path with spaces and non-ASCII letters.
         Self(TempDir::with_prefix("größe und ").expect("a temporary directory"))
     }
 
@@ -104,7 +111,8 @@ impl Project {
         Self::empty().with("tribunal.toml", file).with("functions.sh", FUNCTIONS)
     }
 
-    /// Creates a project without faults, whose one client is a shell script.
+    /// Creates a project without faults, whose one client is a shell script. `keys` are added to
+    /// `[workload]`.
     fn of_client(script: &str, keys: &str) -> Self {
         Self::of_machines(IDLE, script, keys)
     }
@@ -126,7 +134,7 @@ impl Project {
         project.with("server.py", SERVER).with("client.sh", format!("{CALLS}{script}"))
     }
 
-    /// Adds keys to the top level of the file.
+    /// Adds keys to the top level of `tribunal.toml`.
     fn set(&self, keys: &str) {
         let text = fs::read_to_string(self.path("tribunal.toml")).expect("a file");
         fs::write(self.path("tribunal.toml"), format!("{keys}\n{text}")).expect("a file");
@@ -136,6 +144,7 @@ impl Project {
         self.0.path().join(name)
     }
 
+    /// Writes a file of the project.
     fn with(self, name: &str, contents: impl AsRef<[u8]>) -> Self {
         let path = self.path(name);
         fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
@@ -223,6 +232,7 @@ fn every_command_accepts_a_saved_case() {
     project.expect("test other.toml", 1, &["no test runs this saved case"]);
 }
 
+/// The encodings are UTF-8, UTF-8 with a byte order mark and CRLF, and UTF-16.
 #[test]
 #[ignore = "slow"]
 fn the_digest_depends_on_neither_the_directory_nor_the_jobs_nor_the_encoding() {

@@ -1,9 +1,11 @@
-//! A mistake in the file is named with its line.
+//! Tests that each mistake in `tribunal.toml` is reported with its line number.
 
 use super::Project;
 
+/// A valid file of seven lines.
 const FILE: &str = "seeds = 1\n[machines.db]\nrun = 'sleep 1d'\nready = 80\n[workload]\nrun = 'true'\nclients = 1\n";
 
+/// Each row replaces one line of `FILE`. The error must name that line, and contain the message.
 #[test]
 fn each_mistake_has_its_line() {
     let long_name = format!("[machines.{}]", "a".repeat(61));

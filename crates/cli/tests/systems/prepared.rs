@@ -1,4 +1,7 @@
-//! Prepared systems, the cache of their disks, and other work that is done only once.
+//! Tests work that is done once and cached: prepared disks, and passes of similar cases.
+//!
+//! With `prepare = true`, a system's jobs and setup run once, and every case starts from the disks
+//! that they leave.
 
 use super::Project;
 use super::compose::{project, service};
@@ -10,7 +13,8 @@ use std::os::unix::fs::MetadataExt as _;
 
 const CACHE: &str = "target/tribunal/cache/disks";
 
-/// Returns a system whose job, and whose setup, would fail if it ran twice.
+/// Returns a prepared system with a migration job and a setup. Both use `mkdir` on a fixed path,
+/// which would fail if it ran twice.
 fn migrated() -> Project {
     let volumes = json!([{"type": "volume", "source": "v", "target": "/shared"}]);
     let after = json!({"migrate": {"condition": "service_completed_successfully"}});
@@ -34,6 +38,7 @@ fn run(project: &Project) -> (bool, Value) {
 #[test]
 fn a_digest_is_the_same_with_an_empty_a_warm_and_a_damaged_cache() {
     let project = migrated();
+    // Two commands fill the empty cache at the same time.
     let (_, digest) = std::thread::scope(|scope| {
         let other = scope.spawn(|| run(&project));
         let own = run(&project);
@@ -43,6 +48,7 @@ fn a_digest_is_the_same_with_an_empty_a_warm_and_a_damaged_cache() {
     assert!(digest.is_string());
     assert_eq!(run(&project), (false, digest.clone()));
     let [entry] = &files(&project.path(CACHE))[..] else { panic!("expected one entry") };
+    // Only the owner may access the cached disks.
     assert_eq!(entry.metadata().expect("a file").mode() & 0o077, 0);
     let mut bytes = fs::read(entry).expect("a file");
     let at = bytes.len() - 10;
@@ -98,7 +104,8 @@ fn similar_cases_that_have_passed_do_not_run_again() {
     let [note] = &files(&project.path("target/tribunal/nearby"))[..] else {
         panic!("expected a note")
     };
-    // Each case that runs and passes writes the note anew.
+    // The note counts the similar cases that have passed, and each new pass rewrites it. A leading
+    // zero keeps the count, and survives only if no case runs again.
     let marked = format!("0{}", fs::read_to_string(note).expect("a count"));
     fs::write(note, &marked).expect("a file");
     project.expect(&format!("mark-fixed {}", saved_case(&project)), 0, &["similar cases did not"]);

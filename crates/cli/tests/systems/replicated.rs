@@ -1,4 +1,5 @@
-//! `[vary]`, invariants and the panics of Rust programs.
+//! Tests settings that differ between cases (`[vary]`), invariants across machines, and the panics
+//! of Rust programs.
 
 use super::commands::shell;
 use super::images::saved_case;
@@ -31,7 +32,7 @@ fn a_failure_needs_one_value_and_drifts_without_it() {
     project.expect("test --seeds 40", 1, &needs);
     let replay = &format!("replay {}", saved_case(&project));
 
-    // A case has the value, and not its place in the list.
+    // A saved case stores the value and not its index, so reordering the list changes nothing.
     project.edit("tribunal.toml", "20, 5]", "5, 20]");
     project.expect(replay, 1, &["reproduces"]);
     project.edit("tribunal.toml", "5, 20]", "20]");
@@ -118,7 +119,10 @@ fn any_program_can_write_the_claims_of_the_guide() {
     }
 }
 
-/// Disagrees with the other replica, or with the argument `panic` stops after its thread's panic.
+/// A replica that breaks an invariant by naming itself as the leader. With an argument, a thread
+/// panics first, and the main thread then panics too.
+///
+/// The test below expects the call of `agree` on line 8 of this text.
 const PROGRAM: &str = r#"
 fn main() {
     std::thread::sleep(std::time::Duration::from_millis(500));

@@ -1,4 +1,6 @@
-//! A failure's report shows its cause, and everything that it names can be opened or run.
+//! Tests that a failure's report shows its cause, and that every file and command in it works.
+//!
+//! A *story* is the trace in a report.
 
 use super::Project;
 use crate::common::{Ran, files, json, run};
@@ -6,9 +8,11 @@ use std::fs;
 use std::process::Command;
 
 const SET: &str = "check = '--checker set'\nfinal = 'bash client.sh final'";
-/// A set that loses its elements in a crash, and prints a lot.
+/// The answer of a server that keeps a set only in memory, so a crash loses its elements. It prints
+/// 40 lines for each request, which make the trace too long to show whole.
 const FORGETFUL: &str = r#"[print("debug", "x" * n) for n in range(40)] and
     "ok " + (value if f == "add" else f"[{','.join(items)}]")"#;
+/// A client that adds each number of its plan to the set. With an argument, it only reads the set.
 const ADDS: &str = "[ $1 ] && { call read; exit; }
     while read number seed <&4; do call add $number; done 4<$TRIBUNAL_PLAN";
 
@@ -91,6 +95,7 @@ fn a_disk_is_exported_at_the_end_or_after_a_crash() {
     project.expect(&format!("export {id} other --machine web"), 64, &["one of db"]);
 }
 
+/// The client fails only if its plan has operations 2 and 7, so shrinking must remove the others.
 #[test]
 fn any_line_of_the_plan_can_be_removed() {
     const PAIR: &str = "for f in acquire release; do entry invoke $f; entry ok $f; done";
@@ -103,6 +108,8 @@ fn any_line_of_the_plan_can_be_removed() {
     project.expect("test", 1, &["2 ops, 0 faults", "saw 2 7\n"]);
 }
 
+/// This client counts its operations instead of reading its plan, so no single one can be removed.
+/// `why` must say that it has not tried that.
 #[test]
 #[ignore = "slow"]
 fn why_does_not_claim_what_it_cannot_try() {
@@ -193,7 +200,8 @@ fn a_passing_story_says_how_long_a_machine_was_down() {
 
     let mut crashes = 0;
     for case in 0..4 {
-        // These seeds are of scheduled cases, whose crashes get their lengths during the run.
+        // Seeds that start with `0x5ced` give scheduled cases, in which the length of a crash is
+        // chosen during the run. The trace must still show that length.
         let story = project.run(&format!("test --seed 0x5cedcdb1c322df8{case}")).out;
         let mut lines = story.lines();
         while let Some(crash) = lines.find(|line| line.contains("FAULT crash, down for ")) {

@@ -1,4 +1,6 @@
-//! `[requests]`, their oracle, and the sweep.
+//! Tests systems with `[requests]`, whose replies and state are compared with serial runs.
+//!
+//! The *sweep* is the systematic search that runs each single-fault case once.
 
 use super::compose::{project, service};
 use super::images::saved_case;
@@ -8,12 +10,13 @@ use serde_json::json;
 use std::fs;
 
 const SHOP: &str = include_str!("../../../../tests/systems/requests/shop.py");
-/// Prints the body of a reply.
+/// A Bash script that requests the path `$1` from the shop, and prints the reply's body.
 const GET: &str = r#"exec 3<>/dev/tcp/shop/80 || exit
 printf 'GET %s HTTP/1.0\r\n\r\n' $1 >&3
 read -r <&3 && read -r _ length <&3 && read -r <&3 && head -c ${length%?} <&3"#;
 const REQUESTS: &str = "[requests]\nbuy = '$GET/buy'\n[workload]\nstate = '$GET/orders'\n";
 
+/// Returns a project that runs `shop.py` with the named bug, or correctly if `bug` is empty.
 fn shop(bug: &str, faults: &str, workload: &str) -> Project {
     let file = format!(
         "faults = '{faults}'\nseeds = 12\nenv.BUG = '{bug}'\n\
@@ -95,6 +98,7 @@ fn a_client_gets_a_duplicate_in_the_middle_of_its_request() {
         operations = 2
         run = 'while read id _; do $GET/buy/$id; done <$TRIBUNAL_PLAN'
         final = '[ $($GET/orders | grep -o key | wc -l) = $TRIBUNAL_OPERATIONS ]'"#;
+    // Seeds from `0x57e9 << 48` on select the cases of the sweep, in order.
     let project = shop("racy-key", "duplicate_request", workload);
     project.expect(
         "test --seed 0x57e9000000000002",
@@ -123,6 +127,7 @@ fn serial_runs_that_are_no_model_give_unknown_with_a_remedy() {
     }
 }
 
+/// A report suggests `mask` and `reply = false` for a reply that differs. Each makes the test pass.
 #[test]
 fn the_settings_in_a_report_accept_its_difference() {
     let counted = "'echo a >>/tmp/state; sleep 1; echo done count=$(wc -l </tmp/state)'";

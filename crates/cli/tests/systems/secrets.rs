@@ -1,4 +1,4 @@
-//! A secret reaches no file and no terminal.
+//! Tests that secrets are masked in everything that Tribunal prints or saves.
 
 use super::compose::{project, service};
 use super::{IDLE, Project};
@@ -7,7 +7,8 @@ use node::Rng;
 use serde_json::json;
 use std::fs;
 
-/// Shows the value in a request, a reply, a file, a log, a history, assertions and an error.
+/// A client that leaks `$TOKEN` into a request, a reply, a file, a log, the history, an assertion
+/// and an error. It also prints the token far into a long line, where truncation could split it.
 const CLIENT: &str = r#"
 flat=$(printf %s "$TOKEN" | tr -d '\n')
 ask add "$flat"
@@ -18,6 +19,7 @@ printf '%395s%s\n' : "$TOKEN"
 [ $TRIBUNAL_OPERATIONS -gt 0 ] && echo "Error: bad token $TOKEN" >&2 && exit 1
 "#;
 
+/// Returns `lines` lines of `len` random characters. An even seed adds a final newline.
 fn token(seed: u64, lines: usize, len: usize) -> String {
     let mut rng = Rng::new(seed);
     let letters = b"abcdefghijkmnpqrstuvwxyzABCDEFGH23456789";
@@ -26,6 +28,7 @@ fn token(seed: u64, lines: usize, len: usize) -> String {
     lines.join("\n") + if seed.is_multiple_of(2) { "\n" } else { "" }
 }
 
+/// Asserts that no output and no file contains six consecutive characters of a line of `token`.
 #[track_caller]
 fn assert_is_masked(token: &str) {
     let answer = "print(value) or open(value[:200], 'w').write(value) and 'ok ' + value";
@@ -75,6 +78,8 @@ fn the_name_of_a_machine_is_no_secret() {
     assert!(ran.out.contains("service / ended / database, status 3"), "{}", ran.out);
 }
 
+/// A saved case or `expected` may spell out a value that is now masked. Its signature must still
+/// match the masked one.
 #[test]
 fn a_signature_from_before_masking_still_matches() {
     let project = Project::of_client("assert always true true false 'no orders are lost'", "");
@@ -101,6 +106,7 @@ fn secrets_are_found_without_compose() {
         state = 'cat /tmp/state'"#;
     let project =
         Project::new(&format!("faults = 'none'\nseeds = 4\nshrink = false\n{IDLE}{file}"))
+            // The script prints three secrets with HTML or URL escapes. `MAX_TOKENS` is no secret.
             .with(".env", "MAIL_KEY='made-up&1'\nMAX_TOKENS=100000")
             .with("app/.env.local", "PART=up\nTOKEN=\"made-${PART}/2\"")
             .with("app/add.sh", "echo 'made-up&amp;1' made-up%2f2 made-up+3 100000");
@@ -177,7 +183,7 @@ web.serve(issue, show, login)
     let saved = ["tests", "target"].into_iter().flat_map(|name| files(&project.path(name)));
     let printed = [failed, replayed, passed].map(|ran| ran.out + &ran.err);
     for text in saved.flat_map(fs::read_to_string).chain(printed) {
-        // The second is a part of the secret in Base64.
+        // `cHJpdmF0ZS1r` is `private-k` in Base64, as the reply's `header` has it.
         assert!(!text.contains("k3yOfThe") && !text.contains("cHJpdmF0ZS1r"), "{text}");
     }
 }

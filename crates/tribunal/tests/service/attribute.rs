@@ -1,4 +1,5 @@
-//! The attribute refuses at compile time exactly the faults that a trial would refuse.
+//! Tests that `#[tribunal::test]` refuses at compile time exactly the fault kinds that a trial
+//! would refuse at run time, and that the documentation lists the others.
 
 use tribunal::world::parts::{KIND_TABLE, NO_SERVICE_KIND, fault_words, is_service_kind};
 
@@ -20,6 +21,7 @@ fn the_documentation_lists_every_fault() {
     }
 }
 
+/// `pase` is misspelled on purpose. With `should_panic`, the error must come at run time.
 #[tribunal::test(faults = "pase")]
 #[should_panic = "no fault kind \"pase\""]
 async fn a_test_that_should_panic_still_compiles(_: tribunal::Trial) {}

@@ -29,6 +29,7 @@ async fn panics_and_exits(trial: Trial) -> Verdict {
     Verdict::Holds
 }
 
+/// Parts of the report of `panics_and_exits`. Line 18 of this file is the assertion in `supervise`.
 const PANIC: [&str; 4] = [
     "VIOLATED   panic: server panics at causes.rs:18: the log has a hole\n",
     "  then     server exited unexpectedly: Custom",
@@ -42,6 +43,7 @@ reports!(a_panic_outranks_the_exit_after_it, {faults: "none"}, {has_flavor: true
 reports!(an_allowed_panic_does_so_too, {faults: "none"}, {allow_caught_panics: true},
     panics_and_exits, [PANIC[0], PANIC[1], PANIC[2], PANIC[3]]);
 
+/// The panic gives the failure its signature, but `expected` also matches the exit that follows it.
 #[tribunal::test(
     faults = "none",
     seeds = 4,
@@ -89,6 +91,7 @@ reports!(a_story_has_the_fields_of_json_that_differ, {faults: "none", shrink: tr
         machine.serve(move |address| speak_json(address, log.clone()));
 
         let history = trial.clients(1, asks, read_all).await;
+        // Fail on purpose once there are two replies, so that the trace shows how they differ.
         assert!(history.operations().len() < 2);
         Verdict::Holds
     },

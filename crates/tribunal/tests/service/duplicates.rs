@@ -1,4 +1,5 @@
-//! Retries and duplicates of a request: what they find, and how the history records them.
+//! Tests the faults `retry` and `duplicate_request`: which bugs they find, and how the history
+//! records a request with several attempts.
 
 use super::{Ask, asks, failure, forget, named, told};
 use std::collections::BTreeMap;
@@ -16,7 +17,8 @@ use tribunal::{Failure, Request, Trial};
 /// The key of each charge. The servers share it, as they would a database.
 type Charges = Arc<Mutex<Vec<u32>>>;
 
-/// Charges each key once if `atomic`. Otherwise it checks the key, waits, and then charges.
+/// Runs a payment server that looks a key up, waits, and charges the key if it was new. Only if
+/// `atomic` does it look again before charging, which keeps concurrent attempts from both charging.
 async fn serve(address: SocketAddr, charges: Charges, atomic: bool) -> io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     loop {
@@ -65,6 +67,7 @@ async fn charged_once(trial: Trial, atomic: bool, shared: bool) -> Verdict {
     Verdict::Holds
 }
 
+/// Asserts that these faults make `charged_once` find a double charge, and returns the report.
 fn finds(name: &'static str, faults: &'static str, atomic: bool, shared: bool) -> String {
     let test = Test { faults, seeds: 200, shrink: true, ..named(name) };
     let text = failure(&test, |trial| charged_once(trial, atomic, shared));
@@ -120,11 +123,13 @@ fn requests_are_repeated_only_if_the_trial_says_so() {
     assert!(!tried.contains("retry") && !tried.contains("duplicate_request"), "{text}");
 }
 
-/// How each attempt at a request has ended so far.
+/// How each attempt has ended, by request id: `ok`, `fail`, `info`, or `dropped` if it has not
+/// finished.
 type Ends = Arc<Mutex<BTreeMap<u32, Vec<&'static str>>>>;
 
-/// Runs operations whose digits say how their attempts end. Returns each one's outcome in the
-/// history, with the ends of its attempts.
+/// Runs operations whose value, as two digits in base 3, says how their attempts end: 0 is `ok`, 1
+/// is `fail` and 2 is `info`. The low digit is for the first attempt, and the high one for later
+/// attempts. Returns each operation's outcome in the history, with the ends of its attempts.
 async fn scripted(trial: Trial) -> Vec<(&'static str, Vec<&'static str>)> {
     let _peers = trial.nodes("peer", 2..=2);
     let other = trial.node("other").address();
@@ -184,7 +189,8 @@ fn an_operation_fails_only_if_every_attempt_does() {
     assert!(text.contains("HOLDS"), "{text}");
 }
 
-/// Searches for an operation with this outcome whose attempts ended like this.
+/// Asserts that some case has an operation with the `wanted` outcome and ends of attempts. The
+/// trial reports such an operation as a violation, which stops the search.
 fn occurs(name: &'static str, faults: &'static str, wanted: (&str, [&str; 2])) {
     let test = Test { faults, seeds: 200, calls: 20, ..named(name) };
     let text = failure(&test, async |trial: Trial| {

@@ -1,4 +1,7 @@
-//! The fault `error_reply` finds code that misreads a status, and keeps the promises of each one.
+//! Tests the fault `error_reply`, which answers an HTTP request with an error status.
+//!
+//! A 429 or a 500 must mean that the request had no effect, while a gateway error may follow the
+//! effect. The fault must find clients that misread a status, and spare correct ones.
 
 use crate::{Ask, asks};
 use std::collections::BTreeMap;
@@ -19,16 +22,17 @@ const BODY_LEN: usize = 400_000;
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {
     None,
-    /// It takes every error for a write that has had no effect.
+    /// The client assumes that a write has had no effect after any error.
     TrustsGatewayErrors,
-    /// It reports a write as done once its retries are used up.
+    /// The client reports a write as done once its retries are used up.
     SwallowsLastError,
 }
 
 /// How often the server has stored each path.
 type Stored = Arc<Mutex<BTreeMap<String, u32>>>;
 
-/// Reads a head. Returns its path or its status, and whether it expects `100 Continue`.
+/// Reads the head of an HTTP message. Returns a request's path or a response's status, and whether
+/// the head asks for `100 Continue`.
 async fn read_head(stream: &mut BufReader<TcpStream>) -> io::Result<(String, bool)> {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
@@ -63,7 +67,8 @@ async fn serve(address: SocketAddr, stored: Stored) -> io::Result<()> {
     }
 }
 
-/// Sends a request in pieces, and returns its status. No error may hide that.
+/// Sends a request in pieces, and returns its status. Panics on an I/O error, because the fault
+/// must deliver its status even to a client that is still sending.
 async fn put(stream: &mut BufReader<TcpStream>, path: &str, awaits_continue: bool) -> String {
     let expect = if awaits_continue { "Expect: 100-continue\r\n" } else { "" };
     let head = format!(" HTTP/1.1\r\n{expect}Content-Length: {BODY_LEN}\r\n\r\n");

@@ -10,7 +10,8 @@ use tribunal::Trial;
 use tribunal::prelude::Verdict;
 use tribunal::service::{Options, Test, tell_with};
 
-/// Defines a test that runs a trial, and checks that its report contains each text.
+/// Defines a test that runs a trial, and checks that its report contains each text. The arguments
+/// are the test's name, fields of `Test`, fields of `Options`, the trial's body and the texts.
 macro_rules! reports {
     ($(#[$attribute:meta])* $name:ident, {$($field:ident: $value:expr),*},
      {$($option:ident: $set:expr),*}, $body:expr,
@@ -42,7 +43,8 @@ where
     tell_with(test, options, body).unwrap_or_else(|text| text)
 }
 
-/// Runs a program on one machine, beside a client that asks nobody.
+/// Runs `program` on one machine, which then idles. One client runs operations that succeed without
+/// contacting the machine.
 pub(crate) async fn once<F>(
     trial: Trial,
     program: impl Fn() -> F + Copy + Send + Sync + 'static,
@@ -107,7 +109,8 @@ reports!(
     |trial| once(trial, async || panic!("a bug")),
     ["VIOLATED   panic: server panics at green.rs:", "a bug\n"]);
 
-/// The node must be restarted, although its hook would exit and it sets a new one.
+/// A node that panics after an injected disk error must be restarted, even though each incarnation
+/// sets a panic hook that would exit the process.
 #[tribunal::test(seeds = 20, faults = "failed_sync,full_disk")]
 #[ignore = "slow"]
 async fn a_panic_after_a_disk_error_ends_the_process(trial: Trial) {
@@ -148,7 +151,7 @@ reports!(faults_wait_for_the_clients, {faults: "crash"}, {},
     },
     ["VIOLATED   given twice", "a node restarted, and its statics"]);
 
-/// Assumes that no pause outlasts a lease of this many seconds.
+/// Renews a lease every 50 ms, and panics if a pause outlasts its `SECONDS`.
 async fn leased<const SECONDS: u64>() {
     for _ in 0..60 {
         let renewed = Instant::now();
@@ -214,6 +217,7 @@ reports!(
 reports!(a_panic_of_the_harness_is_unknown, {seeds: 1}, {},
     async |trial: Trial| {
         _ = once(trial.clone(), async || ()).await;
+        // Adding a machine after the clients have run is a misuse, at which the harness panics.
         let _too_late = trial.node("second");
         Verdict::Holds
     },

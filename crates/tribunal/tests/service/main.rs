@@ -97,6 +97,7 @@ const REPROS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros");
 
 /// Deletes a test's saved cases, so that it must find its failure again.
 fn forget(test: &Test) {
+    // Only the test's own process deletes them. The processes that it starts have a role.
     if std::env::var_os("TRIBUNAL_ROLE").is_none() {
         let folder = repro::folder(Path::new(test.repros), test.name, None);
         let _gone = std::fs::remove_dir_all(folder);
@@ -130,6 +131,7 @@ async fn count(address: SocketAddr) -> std::io::Result<()> {
     }
 }
 
+/// Sends one request to [`count`], and returns its answer.
 async fn counted(client: Client, _: Ask) -> Result<u32, Failure> {
     let mut stream = TcpStream::connect(client.server).await?;
     stream.write_u8(0).await?;
@@ -137,6 +139,7 @@ async fn counted(client: Client, _: Ask) -> Result<u32, Failure> {
     Ok(stream.read_u32().await?)
 }
 
+/// An operation with an arbitrary small value, which most tests ignore.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Ask(u8);
@@ -191,7 +194,7 @@ where
 #[test]
 #[ignore = "slow"]
 fn every_kind_of_fault_meets_calls() {
-    // All of them, including those that must be named.
+    // The default kinds, and some that a test gets only by naming them.
     let faults = "delay,loss,cut,slow_link,crash,restart,crash_loop,pause,power_loss,failed_sync,\
                   full_disk,slow_sync,wall_offset,wall_drift,wall_jump,rate,client_crash,reboot,\
                   retry,duplicate_request";
@@ -202,7 +205,8 @@ fn every_kind_of_fault_meets_calls() {
             machine.serve(move |address| {
                 let log = log.clone();
                 async move {
-                    // A disk that is full or fails is none of this trial's business.
+                    // Keep the disk busy, so that disk faults have calls to hit. Their errors are
+                    // expected.
                     tokio::spawn(async move {
                         loop {
                             let _full = std::fs::write(&log, "x");
@@ -279,7 +283,7 @@ fn a_node_that_ends_is_a_finding() {
     wrong("service::a_node_that_ends_is_a_finding", || Err("enough".to_owned()), found);
 }
 
-/// The limit in real time is the harness's, so reaching it is no violation.
+/// A case that spins reaches the harness's limit in real time, which is not a violation.
 #[test]
 #[ignore = "slow"]
 fn a_run_without_an_end_is_unknown() {
@@ -465,7 +469,8 @@ fn clocks_differ() {
     assert!(text.contains("VIOLATED   slow"), "{text}");
 }
 
-/// The trial's process shares the test's standard error, which therefore ends when both have.
+/// The trial's process inherits the test's standard error. So the end of that pipe shows that both
+/// processes have exited.
 #[test]
 #[ignore = "slow"]
 fn a_killed_trial_leaves_nothing_behind() {

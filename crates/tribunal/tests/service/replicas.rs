@@ -1,4 +1,5 @@
-//! Replicated services: a slow failover, and a planted bug for each fault of a failing drive.
+//! Tests faults of replicated services: a slow failover, a failing drive (`stalled_sync`, `bit_rot`
+//! and `wipe`), and the replacement of a member. Each has a planted bug that it must find.
 
 use crate::{Ask, Outcome, asks};
 use std::collections::BTreeSet;
@@ -20,12 +21,14 @@ enum Bug {
     BackupIsStale,
     /// A store acknowledges and drops a write whose sync takes too long.
     GivesUpOnSync,
+    /// A store loads its file even if the checksum is wrong.
     SkipsChecksum,
     /// A reader asks only one store.
     TrustsOneCopy,
 }
 
-/// No random outage lasts this long, so only a case that waits for the failover gets there.
+/// The seconds for which the primary must be down before the backup takes over. No random outage
+/// lasts this long, so only a case that waits for the failover reaches it.
 const TAKEOVER_S: u32 = 50;
 const ANSWER: u8 = 7;
 
@@ -36,6 +39,7 @@ async fn answer(address: SocketAddr, value: u8) -> io::Result<()> {
     }
 }
 
+/// Runs the backup, which probes the primary every second and serves only after its takeover.
 async fn stand_by(address: SocketAddr, primary: SocketAddr, bug: Bug) -> io::Result<()> {
     let mut misses = 0;
     while misses < TAKEOVER_S {
@@ -95,14 +99,15 @@ fn load(file: &Path, bug: Bug) -> io::Result<Vec<u8>> {
     Ok(ids)
 }
 
-/// Replaces the file, and returns whether it has.
+/// Replaces the file with `ids` and their checksum. Returns `false` if it gives up on the sync.
 async fn save(file: &Path, ids: &[u8], bug: Bug) -> io::Result<bool> {
     let temporary = file.with_extension("new");
     let mut new = File::create(&temporary)?;
     new.write_all(&[ids, &checksum(ids)].concat())?;
     let sync = tokio::task::spawn_blocking(move || new.sync_all());
 
-    // This counts ticks, so a pause of the whole process does not make it give up.
+    // The bug gives up after 2.5 s. It counts ticks instead of reading a clock, so that a pause of
+    // the whole process does not trigger it.
     let mut ticks = 0;
     while !sync.is_finished() {
         sleep(Duration::from_millis(10)).await;
@@ -180,8 +185,9 @@ async fn keeps_every_id(trial: Trial, count: u16, bug: Bug) {
     }
 }
 
-/// Declares a test in which one kind of fault finds a bug, one in which other kinds miss it, and
-/// one of the correct code.
+/// Declares three tests for each row: the fault finds the bug, other faults miss the bug, and the
+/// fault spares correct code. A row has the module's name, the fault, the other faults, the number
+/// of stores and the bug.
 macro_rules! planted {
     ($($kind:ident: $faults:tt, $others:tt, $count:literal, $bug:ident;)*) => {$(
         mod $kind {
@@ -230,7 +236,8 @@ async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
     assert_eq!(script.call(&machines[1], Ask(3)).await, Ok(vec![3]));
 }
 
-/// Runs two stores. One that joins copies the other's ids only if it `is_careful`.
+/// Runs two stores, and checks that a replaced one has the id that both had before. A store that
+/// joins copies the other's ids only if `is_careful`.
 async fn replaces_a_store(trial: Trial, is_careful: bool) {
     let machines = trial.nodes("db", 2..=2);
     for (machine, other) in machines.iter().zip(machines.iter().rev()) {

@@ -12,6 +12,7 @@ use tokio::time::sleep;
 use tribunal::prelude::Verdict;
 use tribunal::{Client, Failure, Machine, Trial};
 
+/// Part of the report of a search in which no operation succeeded after a crash.
 const UNTESTED: &str = "cases with the fault crash, no later result was checked";
 
 /// Checks that no number is returned twice. `count` breaks that whenever it restarts.
@@ -22,6 +23,7 @@ async fn numbers_are_unique(trial: Trial) -> Verdict {
     }
 }
 
+/// Starts a server that listens only 8 s after each start.
 fn start_slowly(trial: &Trial) -> Machine {
     let machine = trial.node("server");
     machine.serve(async |address| {
@@ -89,7 +91,8 @@ reports!(
     },
     ["UNKNOWN   the harness shares statics"]);
 
-/// Only the first call can succeed, but the body sees the restarted service.
+/// Only the client's first call can succeed. The test still passes, because the body's own request
+/// counts as a check of the restarted service.
 #[tribunal::test(seeds = 150, faults = "crash")]
 #[ignore = "slow"]
 async fn a_request_from_the_body_tests_the_restart(trial: Trial) {

@@ -87,6 +87,7 @@ fn lose_an_update() {
     let counter = AtomicU32::new(0);
     let increment = || {
         let seen = counter.load(SeqCst);
+        // Reading the clock is a call at which the thread can be preempted.
         let _preemptible = Instant::now();
         counter.store(seen + 1, SeqCst);
     };
@@ -105,6 +106,7 @@ fn a_race_is_shrunk_and_saved() {
     assert_has(&report, &["VIOLATED", "TRIBUNAL_SEED=", "FAULT preempt thread", "  saved "]);
 }
 
+/// A test with `should_panic` must panic under every seed.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_panic_under_only_some_seeds_is_not_enough() {
@@ -120,6 +122,7 @@ fn an_error_is_a_violation() {
     assert_has(&report, &["test / error", "no stock"]);
 }
 
+/// Takes two locks in order. It is not inlined, so that its name is in each thread's stack trace.
 #[inline(never)]
 fn lock_both(first: &Mutex<()>, second: &Mutex<()>) {
     let _first = first.lock();
@@ -141,6 +144,7 @@ fn a_deadlock_shows_each_stack() {
     assert!(report.matches("lock_both").count() >= 2, "{report}");
 }
 
+/// Assumes that a new thread runs within 20 ms. Only the fault `pause` delays it for that long.
 fn sleep_instead_of_joining() {
     static IS_DONE: AtomicBool = AtomicBool::new(false);
     thread::spawn(|| IS_DONE.store(true, SeqCst));
@@ -161,6 +165,7 @@ fn pause_outlasts_a_sleep() {
     assert_has(&report, &["preempt thread 1 for", " ms "]);
 }
 
+/// A test that retries a timed section must still fail, so `pause` has to delay every attempt.
 #[tribunal::test(faults = "pause", expected = "panic / panic", shrink = false)]
 fn pause_outlasts_five_attempts() {
     let is_quick = |_attempt| {
@@ -246,6 +251,8 @@ async fn other_listed_faults_do_not(trial: Trial) {
     assert!(answers[0] < answers[1]);
 }
 
+/// A body that returns without contacting its server has checked nothing after a crash, so the
+/// verdict is unknown.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn ending_well_does_not_vouch_for_a_crash() {

@@ -1,12 +1,19 @@
-//! Tests the check that `tribunal test` embeds.
+//! Tests the history check that `tribunal test` embeds.
+//!
+//! A history that holds is *unchecked* if none of its results could have been wrong, as in a
+//! history without reads. `Judgement::checked` is then an `Err` with the reason. Otherwise it is
+//! the line number of the latest invocation whose result could have been wrong.
 
 use check::{Check, Judgement};
 use checkers::Verdict;
 
 const REGISTER: &str = "--model cas-register --initial 0";
 
-/// Expands a shorthand history to JSON lines. Each operation has the form `f argument type result`,
-/// and has its own process. More fields may follow the result. Semicolons separate operations.
+/// Expands a shorthand history to JSON lines. Semicolons separate the operations, which have the
+/// form `f argument type result`, as in `write 1 ok 1; read null ok 1 "key":2`. An optional fifth
+/// word holds more JSON fields.
+///
+/// Each operation has its own process and takes two lines, so the second is invoked on line 3.
 fn json(operations: &str) -> String {
     let operation = |(process, operation): (usize, &str)| {
         let mut words = operation.split_whitespace();
@@ -110,6 +117,7 @@ fn checked_is_the_latest_invocation_with_a_checked_result() {
         ("--txn list-append", &lists),
     ] {
         let Judgement { verdict, checked, .. } = judge(flags, history);
+        // In each history, the second operation is the last one that is checked.
         assert_eq!((verdict, checked), (Verdict::Holds, Ok(3)), "{flags}");
     }
 }
@@ -120,6 +128,7 @@ fn operations_count_successes_and_observations() {
         let mut counts = std::collections::BTreeMap::<_, (u32, u32)>::new();
         for (line, used) in judge(flags, history).operations {
             let (attempts, successes) = counts.entry(used.kind).or_default();
+            // Invocations are on the odd lines.
             *attempts += line as u32 % 2;
             *successes += u32::from(used.is_success);
         }
@@ -158,6 +167,9 @@ fn a_violation_lists_the_lines_that_it_cites() {
     assert_eq!(judge("--txn rw-register", stale).cited, [1, 2, 3, 4]);
 }
 
+/// Keys that never repeat may name separate objects, or may be request ids on a single object. A
+/// history is a violation only if it is wrong under both interpretations. After a write of 1, a
+/// read of 0 fits separate objects, a read of 1 fits a single object, and a read of 2 fits neither.
 #[test]
 fn keys_that_never_repeat_are_read_both_ways() {
     for key in ["key", "k", "object", "register", "variable"] {
@@ -176,6 +188,7 @@ fn keys_that_never_repeat_are_read_both_ways() {
     assert!(judge(REGISTER, some).verdict.is_violated());
 }
 
+/// Unlike the others, these two checkers always take keys that never repeat for request ids.
 #[test]
 fn banks_and_identifiers_take_new_keys_for_request_ids() {
     let ids = |key| format!(r#"generate null ok 7 "k":1; generate null ok 7 "k":{key}"#);
@@ -188,6 +201,7 @@ fn banks_and_identifiers_take_new_keys_for_request_ids() {
 
 #[test]
 fn integers_beyond_64_bits_are_exact_or_refused() {
+    // These are just below 2^128, and would be equal as floats.
     let [a, b] = ["1", "2"].map(|last| format!("34028236692093846346337460743176821145{last}"));
     let ids = |second| format!("generate null ok {a}; generate null ok {second}");
     assert_eq!(judge("--checker unique-ids", &ids(&b)).checked, Ok(3));
@@ -206,6 +220,9 @@ fn integers_beyond_64_bits_are_exact_or_refused() {
     }
 }
 
+/// The checker infers from a history how to interpret it, and shrinking can change that inference.
+/// The long and the short history of each pair are interpreted differently. Their signatures must
+/// differ, or the shrinker would take the two violations for the same one.
 #[test]
 fn a_reading_that_shrinking_can_flip_changes_the_signature() {
     for (flags, long, short) in [

@@ -1,4 +1,8 @@
-//! A failed attempt may use up an id, even if its request works only once in a serial run.
+//! Tests when the oracle accepts a gap in a sequence of ids.
+//!
+//! A failed attempt may use up an id. For example, a checkout draws order id 1 and fails, and its
+//! retry creates order 2. No serial run has order 2, because the request succeeds only once there,
+//! but the case is correct. The oracle must accept such a *gap*, and still report a wrong id.
 
 use crate::common::{System, entry, log, ok};
 use history::requests::{Entry, Outcome, Part, Reply, Request};
@@ -22,11 +26,13 @@ fn page(order: u64) -> String {
     format!("<p>In stock: 1</p>\n{}", row(order, 1))
 }
 
+/// Returns a shop in which the first checkout creates order 1, and later ones are refused.
 fn shop() -> System {
     System::new(&[EMPTY, &page(1)]).replying(&[&receipt(1), SOLD_OUT])
 }
 
-/// Returns the log of a failed attempt of some request, a success of the first, and a state.
+/// Returns a log in which the request with index `request` fails, request 0 then succeeds with
+/// `reply`, and the final state is `state`.
 fn after_failure_of(request: usize, reply: &str, state: &str) -> Vec<Entry> {
     let failure = Reply { outcome: Outcome::Unknown, status: Some(500), ..Reply::default() };
     vec![
@@ -36,6 +42,7 @@ fn after_failure_of(request: usize, reply: &str, state: &str) -> Vec<Entry> {
     ]
 }
 
+/// Returns whether the oracle accepts `reply` and `state` for a retry after one failed attempt.
 fn accepts(system: &System, reply: &str, state: &str) -> bool {
     system.judge(&after_failure_of(0, reply, state)) == Finding::Matches
 }
@@ -93,17 +100,17 @@ fn a_wrong_reference_is_no_gap() {
 
 #[test]
 fn a_reference_that_the_reply_repeats_is_no_gap() {
-    // Its row has a number of its own.
+    // The task has an `id` of its own, so `owner_id` refers to another row.
     let task = |owner| format!(r#"{{"id": 1, "owner_id": {owner}}}"#);
     let system = System::new(&["", &task(1)]).replying(&[&task(1), SOLD_OUT]);
     assert!(!accepts(&system, &task(2), &task(2)));
 
-    // A second copy gets the same one.
+    // A repeated request gets the same `owner_id`, so that number is not from a sequence.
     let task = |owner| format!(r#"{{"owner_id": {owner}}}"#);
     let system = System::new(&["", &task(1)]).doubling_to(&task(1).repeat(2)).replying(&[&task(1)]);
     assert!(!accepts(&system, &task(2), &task(2)));
 
-    // The state shows the rows to which it may refer.
+    // The state already has rows with ids 1 and 2, to which `owner_id` may refer.
     let state = |tasks: &str| format!(r#"{{"a": [{{"id": 1}}, {{"id": 2}}], "b": [{tasks}]}}"#);
     let system = System::new(&[&state(""), &state(&task(1))]).replying(&[&task(1), SOLD_OUT]);
     assert!(!accepts(&system, &task(2), &state(&task(2))));
@@ -113,12 +120,12 @@ fn a_reference_that_the_reply_repeats_is_no_gap() {
 fn a_gap_needs_an_attempt_that_could_have_left_it() {
     assert_ne!(shop().judge(&log(&[&receipt(2)], &page(2))), Finding::Matches);
 
-    // A sequence does not go back.
+    // A gap can only make an id larger than that of the serial run.
     let system = System::new(&[EMPTY, &page(5)]).replying(&[&receipt(5), SOLD_OUT]);
     assert!(accepts(&system, &receipt(6), &page(6)));
     assert!(!accepts(&system, &receipt(4), &page(4)));
 
-    // No reply shows that the request draws the number.
+    // The reply has no id, so nothing shows that this request draws one.
     let system = System::new(&[EMPTY, &page(1)]).replying(&["thanks", SOLD_OUT]);
     assert!(!accepts(&system, "thanks", &page(2)));
 }

@@ -1,4 +1,10 @@
-//! What all serial runs agree on is compared, and a mask covers only what differs between them.
+//! Tests how the oracle compares generated values, such as times and random ids.
+//!
+//! The oracle repeats a serial run with several seeds, called *variants*. It compares every value
+//! on which the variants agree, and *masks* (leaves out) only those that differ between them.
+//!
+//! `System::new` takes the states after 0, 1, 2, … requests, and `check` takes the states that must
+//! match and those that must not. `common.rs` defines placeholders such as `$NOW` and `$CODE1`.
 
 use crate::common::{MONTH, START, System, entry, judge_state, log, ok, pick};
 use checkers::Verdict;
@@ -20,7 +26,8 @@ fn a_constant_is_compared_whatever_it_looks_like() {
         ["5", "-5"],
         ["[[1, 2]]", "[[2, 1]]"],
     ] {
-        // Its neighbor has the same path, and does vary.
+        // The second row's `value` has the same JSON path and does vary. That must not mask the
+        // first row's.
         let state =
             |value| format!(r#"[{{"of": "a", "value": {value}}}, {{"of": "b", "value": $NOW}}]"#);
         System::new(&["[]", &state(right)]).check(&[&state(right)], &[&state(wrong)]);
@@ -63,7 +70,7 @@ fn a_key_from_the_setup_stays_unless_a_request_replaces_it() {
     assert!(system.accepts(&[], "key=$CODE0 uses=0"));
     assert!(!system.accepts(&[], "key=$CODE1 uses=0"));
 
-    // The id of a process is from the start too, but a crash changes it.
+    // A server's process id also dates from the setup, but a restart may change it.
     System::new(&["server=$UUID0 uses=0", "server=$UUID0 uses=1"])
         .check(&["server=$UUID1 uses=1"], &[]);
 }
@@ -163,6 +170,8 @@ fn a_request_that_changes_a_random_row_is_no_violation() {
     assert!(!matches!(judge_state(seats, &seats(7)), Ok(Finding::Differs { .. })));
 }
 
+/// A late reading is a second reading of the state, here after three minutes. By then a value may
+/// have expired, so the serial run must wait as long.
 #[test]
 fn a_late_reading_is_compared_with_a_run_that_has_waited() {
     let accepts = |system: &System, late: &str| {
@@ -243,7 +252,7 @@ fn any_text_can_be_compared() {
     }
 }
 
-/// In quadratic time, each of these would take many minutes.
+/// Guards against a comparison in quadratic time, which would take many minutes for each state.
 #[test]
 #[ignore = "slow"]
 fn a_state_of_a_megabyte_can_be_compared() {

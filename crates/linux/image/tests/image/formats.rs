@@ -1,4 +1,4 @@
-//! Sources, archive formats, platforms and run settings.
+//! Tests how images are named and loaded: archive formats, platforms and run settings.
 
 use crate::common::{Builder, Layer, digest, write_blob, write_tag};
 use crate::{Fixture, SAMPLE, assert_fails, gzip, image_of, listing, sample, zstd};
@@ -50,14 +50,16 @@ fn sources_are_parsed() {
 
 #[test]
 fn every_transport_and_compression_has_one_identity() {
-    // Saved cases contain identities.
+    // Saved cases contain an image's identity, so this value must never change.
     let id = "sha256:ef721e7d8418eea07dfa867a2ee5a5f13463b7bf4699b8b8da28686ad0259226";
+    // Compresses a layer as two concatenated streams, each followed by `between`.
     let halves = |bytes: &[u8], pack: fn(&[u8]) -> Vec<u8>, between: &[u8]| {
         [&pack(&bytes[..700]), between, &pack(&bytes[700..]), between].concat()
     };
     type Pack<'a> = &'a dyn Fn(&[u8]) -> Vec<u8>;
     let packers: [Pack; 5] =
         [&<[u8]>::to_vec, &gzip, &zstd, &|bytes| halves(bytes, gzip, b""), &|bytes| {
+            // A skippable zstd frame with three bytes, which a decoder must ignore.
             halves(bytes, zstd, b"\x50\x2a\x4d\x18\x03\0\0\0abc")
         }];
     for pack in packers {
@@ -222,6 +224,8 @@ fn an_archive_must_have_one_image() {
 
 #[test]
 fn pax_headers_override_the_entry() {
+    // Each PAX record starts with its length. The uid and the negative time do not fit the octal
+    // fields of a plain tar header.
     let records = "18 uid=3000000000\n16 mtime=-12.75\n13 path=name\n";
     let layer = Layer::new().entry(EntryType::XGlobalHeader, "global", "", b"13 comment=x\n");
     let layer = layer.entry(EntryType::XHeader, "pax", "", records.as_bytes()).file("short", "");

@@ -13,13 +13,16 @@ use std::time::Duration;
 
 /// The environment variable that tells a child process which comparison to run.
 const NTH: &str = "CONFORMANCE_NTH";
+/// The file in the child's home directory to which it writes the body's result.
 const RESULT: &str = "result";
 
 thread_local!(static COMPARISONS: Cell<u32> = const { Cell::new(0) });
 
-/// Counts a comparison, and returns `true` if this is the test's own process. A child process is
-/// started to run one comparison: there, this returns `false` for the earlier ones, and runs `body`
-/// and exits at the requested one.
+/// Starts the test's next comparison, and returns whether the caller should carry it out.
+///
+/// In the test's own process, this returns `true` without running `body`. A child process is
+/// started for one comparison. There, this returns `false` for the earlier comparisons, and at the
+/// requested one it runs `body` and exits.
 pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
     COMPARISONS.set(COMPARISONS.get() + 1);
     let Some(nth) = std::env::var_os(NTH) else { return true };
@@ -83,8 +86,8 @@ pub fn simulated_with(config: Config, harness: impl FnOnce(Id) + Send) -> Option
     Some(seen.unwrap_or_else(|why| panic!("{why}")))
 }
 
-/// Starts the body as a simulated program, and returns what `harness` makes of its machine and its
-/// home directory. Returns `None` if this host cannot run programs.
+/// Starts the body as a simulated program, calls `harness` with its machine and its home directory,
+/// and returns that call's result. Returns `None` if this host cannot run programs.
 pub fn simulate<T: Send + 'static>(
     config: Config,
     harness: impl FnOnce(Id, &Path) -> T + Send,

@@ -1,4 +1,7 @@
-//! What only a simulation has: virtual time, chosen schedules, halts and faults.
+//! Tests the features that have no counterpart on real Linux: virtual time, chosen schedules,
+//! faults and halts.
+//!
+//! A *halt* ends a simulation that cannot go on, for example at a deadlock or an unsupported call.
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 #![expect(unsafe_code, reason = "the tests make system calls directly")]
@@ -35,6 +38,7 @@ fn run_on<T: Send + 'static>(machine: Id, body: impl FnOnce() -> T + Send + 'sta
     receiver.recv().unwrap()
 }
 
+/// Runs a body that must halt the simulation, and returns the reason.
 fn halted(body: fn()) -> Halt {
     kernel::simulate(Config::default(), || run_on(server(), body))
         .expect_err("the simulation halts")
@@ -79,6 +83,7 @@ fn read_counter() -> u64 {
 #[isolated::test]
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 fn raw_calls_the_vdso_and_the_counter_depend_only_on_the_seed() {
+    // The processor's counter is left out on a host that needs a newer kernel to simulate it.
     let has_counter = !kernel::gaps().iter().any(|gap| gap.contains("Linux 6.12"));
     let observe = |seed| {
         kernel::simulate(seeded(seed), || {
@@ -102,6 +107,7 @@ fn racy_count(seed: u64, schedule: Schedule) -> (u32, Vec<Preemption>) {
         let add = || {
             for _ in 0..20 {
                 let read = *count.lock().unwrap();
+                // Reading the clock is a call at which the thread can be preempted.
                 let _ = Instant::now();
                 *count.lock().unwrap() = read + 1;
             }
@@ -143,6 +149,7 @@ fn every_incarnation_can_exit() {
             kernel::exited(None).unwrap().1
         })
     });
+    // 134 is 128 + `SIGABRT`.
     assert_eq!(exits, Ok([Some(3), None, Some(134)]));
 }
 
@@ -193,6 +200,7 @@ fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
 
 #[isolated::test]
 fn an_unmodeled_call_is_named_with_its_caller() {
+    /// Not inlined, so that its name is in the halt's stack trace.
     #[inline(never)]
     fn set_up_ring() {
         // SAFETY: the simulation never makes this call.
@@ -215,6 +223,7 @@ fn raw_calls_are_still_trapped_after_a_program_has_started() {
         unsafe { std::arch::asm!("syscall", inout("rax") parent, out("rcx") _, out("r11") _) };
         parent
     });
+    // 1 is the simulation's answer. An untrapped call would return the real parent's id.
     assert_eq!(parent, Ok(1));
 }
 
@@ -232,7 +241,8 @@ fn end_of_stack() -> usize {
     }
 }
 
-/// The trap's signal frame does not fit. The thread must not continue as if the call had returned.
+/// A raw system call is trapped with a signal, whose frame does not fit on a full stack. The
+/// process must then die, instead of continuing as if the call had returned.
 #[isolated::test]
 fn a_raw_call_on_a_full_stack_kills_the_process() {
     /// Enough for the call itself, but less than any signal frame.
@@ -312,6 +322,7 @@ fn a_missing_part_of_proc_is_not_reported_as_absent() {
     assert_eq!(halt.summary, "not simulated: `task` in /proc");
 }
 
+/// The two inner functions are not inlined, so that their names are in the stack traces.
 #[isolated::test]
 #[ignore = "slow"]
 fn a_deadlock_and_a_spin_are_told_apart() {
@@ -337,6 +348,8 @@ fn a_deadlock_and_a_spin_are_told_apart() {
     assert!(halt.summary.contains("spins") && halt.stacks.contains("spin_forever"), "{halt}");
 }
 
+/// With `interpose_only`, only calls of the C library are intercepted, as on a host that cannot
+/// trap raw system calls.
 #[isolated::test]
 fn files_work_without_traps() {
     let config = Config { interpose_only: true, ..Config::default() };
@@ -376,6 +389,7 @@ fn a_closure_is_held_to_its_limits_until_it_restarts() {
         control::crash(machine);
         (limited, run_on(machine, move || open().len()))
     });
+    // The three standard streams leave 29 of the 32 descriptors.
     assert_eq!(seen, Ok(((Some(libc::EFBIG), "too".to_owned(), 29), 64)));
 }
 

@@ -1,4 +1,5 @@
-//! Threads that take turns on one real thread behave as real ones do.
+//! Tests that fibers, which are simulated threads that take turns on one real thread, behave as
+//! real threads do.
 
 use crate::{isolation, run_on, server};
 use kernel::{Config, Schedule, control};
@@ -12,7 +13,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread::{scope, sleep};
 use std::time::Duration;
 
-/// Selects real threads in a child process, if it is 1.
+/// The environment variable that makes this test's child process run the simulation: on real
+/// threads if it is `1`, and on fibers if it is `0`.
 const REAL_THREADS: &str = "REAL_THREADS";
 
 fn config(real_threads: bool) -> Config {
@@ -94,6 +96,7 @@ fn each_thread_has_its_own_locals_errno_and_panic() {
             threads.map(|thread| thread.join().ok())
         });
         assert_eq!(results.unwrap(), [Some((1, Some(1), false)), None, Some((4, Some(4), false))]);
+        // 1 + 2 + 4: each thread has dropped its local, including the one that panicked.
         assert_eq!(DROPPED.swap(0, Relaxed), 7);
     }
 }

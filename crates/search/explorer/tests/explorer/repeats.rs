@@ -1,4 +1,7 @@
-//! Tests which runs a campaign asks of an engine with snapshots, whose cold runs are slow.
+//! Tests which runs a campaign asks of an engine with snapshots.
+//!
+//! A *warm* run starts from a snapshot. A *cold* run starts from the beginning, and is slow. A
+//! campaign runs its cases warm, and repeats a few cold to check that the outcomes agree.
 
 use crate::determinism::Leaky;
 use checkers::Verdict;
@@ -14,7 +17,7 @@ struct LoggedRun {
     is_cold: bool,
 }
 
-/// An engine on which every case holds, without running its nodes.
+/// An engine that logs each run and reports that the case holds, without running its nodes.
 #[derive(Debug, Default)]
 struct Logger(Mutex<Vec<LoggedRun>>);
 
@@ -55,7 +58,8 @@ impl Engine for Logger {
     }
 }
 
-/// Returns the runs of a campaign that plans some cases, and goes on until it has the needed ones.
+/// Returns the runs of a campaign that starts with a budget of `planned` cases, and doubles it
+/// until `needed` cases have run.
 fn runs(planned: u64, needed: u64) -> Vec<LoggedRun> {
     let logger = Arc::new(Logger::default());
     let narrow = CaseOptions { engine: Some(logger.clone()), ..CaseOptions::default() };

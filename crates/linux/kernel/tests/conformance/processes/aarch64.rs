@@ -1,4 +1,4 @@
-//! The instructions of arm64 that the tests need, and what only that processor has.
+//! Helpers in arm64 assembly for the signal tests, and tests that apply only to arm64.
 
 use super::signals::handle;
 use crate::program::{self, compare};
@@ -7,7 +7,8 @@ use std::arch::asm;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-/// Loads from a bad address. Returns the load's register, and a vector register from before it.
+/// Loads from the unmapped address 16. Returns the load's destination register, and a vector
+/// register that was set to 1.5 before the load.
 pub(super) fn fault() -> (u64, f64) {
     let mut value = 16;
     let mut vector = 1.5;
@@ -16,7 +17,8 @@ pub(super) fn fault() -> (u64, f64) {
     (value, vector)
 }
 
-/// Lets that load give a value, and overwrites the vector register, which the return must restore.
+/// Makes the thread resume after the load in [`fault`], with `value` as its result. Also overwrites
+/// the vector register, which the return from the signal handler must restore.
 pub(super) fn skip_fault(context: &mut ucontext_t, value: u64) {
     context.uc_mcontext.pc += 4;
     context.uc_mcontext.regs[0] = value;
@@ -26,6 +28,7 @@ pub(super) fn skip_fault(context: &mut ucontext_t, value: u64) {
 
 #[isolated::test]
 fn a_handler_inherits_the_rounding_mode_and_its_return_restores_it() {
+    // Bits 22 and 23 of `fpcr` hold the rounding mode.
     const UPWARD: u64 = 1 << 22;
     const DOWNWARD: u64 = 2 << 22;
     static SEEN: AtomicU64 = AtomicU64::new(0);
@@ -47,6 +50,7 @@ fn a_handler_inherits_the_rounding_mode_and_its_return_restores_it() {
     });
 }
 
+/// Some hosts cannot simulate the counter `cntvct_el0`. `kernel::gaps` must list it exactly then.
 #[isolated::test]
 fn the_counter_follows_the_simulated_clock_unless_the_report_names_it() {
     let seconds_of_an_hour = |_: &_| {
@@ -84,6 +88,9 @@ fn a_spin_ends_the_simulation_at_its_deadline() {
     }
 }
 
+/// On arm64, one register holds both a call's first argument and its result. Linux uses results
+/// from -512 to -516 to restart a call, and -4 is `EINTR`. Such an argument must not be taken for a
+/// result. The second `umask` returns the mask that the first one received.
 #[isolated::test]
 fn an_argument_that_looks_like_a_restart_code_arrives_intact() {
     compare(|_| {
@@ -92,6 +99,8 @@ fn an_argument_that_looks_like_a_restart_code_arrives_intact() {
     });
 }
 
+/// Pointer authentication uses random keys, which would make runs differ. So signing must leave the
+/// address 0x1000 (4096) unchanged.
 #[isolated::test]
 fn a_return_address_is_not_signed_with_a_random_key() {
     let sign = |_: &_| {

@@ -1,4 +1,7 @@
-//! Linux's native asynchronous I/O.
+//! Tests Linux's native asynchronous I/O (`io_submit`).
+//!
+//! `compare` runs a body on Linux and in the simulation, and asserts that both return the same.
+//! `see!` records values for that comparison.
 
 use super::signals::{block, handle, note};
 use super::{TICK, c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
@@ -14,6 +17,7 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::thread::{scope, sleep};
 use std::time::Duration;
 
+// The opcodes `IOCB_CMD_*` of `linux/aio_abi.h`.
 const PREAD: u16 = 0;
 const PWRITE: u16 = 1;
 const FSYNC: u16 = 2;
@@ -23,6 +27,8 @@ const PREADV: u16 = 7;
 const PWRITEV: u16 = 8;
 const SYS_IO_PGETEVENTS: i64 = if cfg!(target_arch = "x86_64") { 333 } else { 292 };
 
+/// A request: Linux's `struct iocb`. `flags: 1` is `IOCB_FLAG_RESFD`, which signals `eventfd` when
+/// the request completes.
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 struct Iocb {
@@ -40,6 +46,7 @@ struct Iocb {
     eventfd: i32,
 }
 
+/// A completion: Linux's `struct io_event`.
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 struct Event {
@@ -62,6 +69,7 @@ struct Ring {
     first_event: Event,
 }
 
+/// A buffer with the alignment that `O_DIRECT` requires.
 #[repr(align(4096))]
 struct Page([u8; 4096]);
 
@@ -134,6 +142,7 @@ impl Context {
     }
 }
 
+/// The last two requests read past the end of the file, and write from the unmapped address 8.
 #[isolated::test]
 fn requests_read_write_and_sync() {
     compare(|root| {
@@ -171,6 +180,7 @@ fn mistakes_are_refused() {
         let directory = File::open(root).unwrap();
         let write = request(PWRITE, &file, b"hello".as_slice(), 0);
         let mut seen = Vec::new();
+        // `io_setup` requires that the variable for the new context's id is 0.
         let mut taken = 1_usize;
         see!(
             seen,
@@ -199,7 +209,8 @@ fn mistakes_are_refused() {
     });
 }
 
-/// Follows libraft, which writes to an allocated file, and repeats a write that would block.
+/// Imitates libraft, which writes to a preallocated file with `RWF_NOWAIT`, and repeats the write
+/// without that flag if it would block.
 #[isolated::test]
 fn direct_writes_notify_an_eventfd() {
     compare(|root| {
@@ -283,7 +294,7 @@ fn a_wait_ends_at_a_completion_or_a_signal() {
     });
 }
 
-/// A test cannot cut the host's power, so this follows io_submit(2).
+/// The expected contents come from io_submit(2), because a test cannot cut the host's power.
 #[isolated::test]
 fn only_synced_writes_are_durable() {
     const NAMES: [&str; 3] = ["plain", "flagged", "synced"];
@@ -308,7 +319,8 @@ fn only_synced_writes_are_durable() {
     assert_eq!(contents.unwrap(), ["", "abc", "abc"]);
 }
 
-/// Linux's worker can win the race, but not every time.
+/// A sync must still be pending when `io_submit` returns. On Linux, the kernel's worker thread
+/// sometimes finishes first, so one of 20 attempts is enough.
 #[isolated::test]
 fn a_sync_completes_after_its_submission() {
     compare(|root| {
@@ -323,7 +335,9 @@ fn a_sync_completes_after_its_submission() {
     });
 }
 
-/// A test cannot stall the host's disk.
+/// While syncs stall for 10 s, a later write completes with its 3 bytes, and the sync follows with
+/// 0. Under `blocking_aio`, `io_submit` waits for both. This runs only in the simulation, because a
+/// test cannot stall the host's disk.
 #[isolated::test]
 fn a_stalled_sync_does_not_block_its_submitter() {
     let sync_and_write = |root: &Path| {
@@ -348,7 +362,9 @@ fn a_stalled_sync_does_not_block_its_submitter() {
     }
 }
 
-/// A test cannot cut the host's power. Linux does not order a sync after the writes in flight.
+/// Linux does not order a sync after the writes in flight. So `hasty`, which submits its write and
+/// its sync together, loses the write, while `patient` waits for the write before it syncs. This
+/// runs only in the simulation, because a test cannot cut the host's power.
 #[isolated::test]
 fn a_sync_covers_only_the_direct_writes_that_have_completed() {
     const NAMES: [&str; 3] = ["hasty", "patient", "flagged"];
@@ -377,7 +393,8 @@ fn a_sync_covers_only_the_direct_writes_that_have_completed() {
     assert_eq!(first_bytes.unwrap(), [1, 7, 7]);
 }
 
-/// Linux promises no order, so there is nothing to compare with.
+/// The second of two writes sometimes completes first. This runs only in the simulation, because
+/// Linux permits that order but does not promise it.
 #[isolated::test]
 fn direct_writes_overtake_each_other() {
     let is_reordered = |root: &Path| {
@@ -441,7 +458,7 @@ fn only_a_direct_overwrite_needs_no_wait() {
     let expected = expected.map(|result| Ok(i64::from(result)));
     assert_eq!(program::simulated(), Some(format!("{expected:#?}")));
 
-    // Other file systems have other rules.
+    // The expected results are those of ext4. Other file systems treat `RWF_NOWAIT` differently.
     on_linux(|root| {
         let mut status: libc::statfs = zeroed();
         c!(fstatfs(File::open(root).unwrap().as_raw_fd(), &raw mut status)).unwrap();

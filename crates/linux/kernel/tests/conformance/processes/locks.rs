@@ -8,6 +8,7 @@ use std::fs::File;
 use std::os::fd::AsRawFd as _;
 use std::ptr::null_mut;
 
+/// Requests a write lock on one byte of a file, with an `fcntl` command such as `F_SETLK`.
 fn lock(file: &File, command: i32, byte: usize) -> Result<i64, i32> {
     let l_type = F_WRLCK as i16;
     let l_start = byte as i64;
@@ -45,6 +46,7 @@ fn any_close_drops_record_locks_but_not_a_flock() {
         let mut seen = Vec::new();
         let open = || File::create(directory.join("file")).unwrap();
         let flock = |file: &File| c!(flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB));
+        // Returns an exit code: bit 0 is set if the record lock is free, and bit 1 if the flock is.
         let probe = || {
             let is_free = [lock(&open(), F_SETLK, 0).is_ok(), flock(&open()).is_ok()];
             i32::from(is_free[0]) + 2 * i32::from(is_free[1])
@@ -114,6 +116,7 @@ fn a_lock_on_a_pipe_waits_for_its_holder() {
     });
 }
 
+/// The first owner is a thread that ends, and the second is a process that is killed.
 #[isolated::test]
 fn a_robust_mutex_is_released_when_its_owner_dies() {
     compare(|_| {

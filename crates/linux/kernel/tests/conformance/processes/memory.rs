@@ -1,4 +1,8 @@
-//! Address spaces, and the memory that processes share.
+//! Tests address spaces, and the memory that processes share.
+//!
+//! `compare` runs a body on Linux and in the simulation, and asserts that both return the same.
+//! `see!` records values for that comparison. Many calls are invalid on purpose, so that their
+//! errors are compared too.
 
 use super::{TICK, c, see, spawn, wait};
 use crate::program::compare;
@@ -8,6 +12,7 @@ use std::os::fd::AsRawFd as _;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
+/// Maps one writable page, and returns its first word.
 fn map(flags: i32, fd: i32) -> &'static AtomicU32 {
     word(c!(mmap(null_mut(), 4096, PROT_READ | PROT_WRITE, flags, fd, 0)).unwrap())
 }
@@ -70,6 +75,7 @@ fn a_map_grows_in_place_and_holes_are_errors() {
         let mut resident = [0; 4];
         let start = c!(mmap(null_mut(), 4 << 12, PROT_READ, flags, -1, 0)).unwrap();
         let page = |index: i64| (start + (index << 12)) as *mut libc::c_void;
+        // Pages 1 and 2 of the four become a hole. Below, 8 is an invalid flag for `mlock2`.
         see!(seen, c!(munmap(page(1), 2 << 12)), c!(mincore(page(0), 2 << 12, &mut resident[0])));
         see!(seen, c!(mlock(page(1), 1)), c!(munlock(page(1), 1)), c!(mlock2(page(0), 1, 8)));
         see!(seen, c!(madvise(page(1), 4096, libc::MADV_FREE)), c!(mlockall(0)));
@@ -127,6 +133,7 @@ fn maps_can_grow_down_and_can_lose_their_data() {
         see!(seen, other.swap(7, SeqCst), c!(munmap(other.as_ptr().cast(), 4096)));
         see!(seen, c!(pread(fd, (&raw mut byte).cast(), 1, 0)), byte);
         see!(seen, c!(madvise(kept.as_ptr().cast(), 4096, libc::MADV_REMOVE)), kept.load(SeqCst));
+        // Bit 9 is not a valid flag, so `MAP_SHARED_VALIDATE` must refuse it.
         see!(seen, c!(mmap(null_mut(), 1, PROT_READ, libc::MAP_SHARED_VALIDATE | 1 << 9, fd, 0)));
         seen
     });
@@ -134,6 +141,7 @@ fn maps_can_grow_down_and_can_lose_their_data() {
 
 #[isolated::test]
 fn a_fork_lists_the_pages_that_it_shares() {
+    /// Returns whether `/proc/self/smaps` lists shared dirty pages in the mapping at `address`.
     fn shares(address: usize) -> Option<bool> {
         let has_address = |line: &&str| {
             let mut ends = line.split(['-', ' ']).map(|end| usize::from_str_radix(end, 16));

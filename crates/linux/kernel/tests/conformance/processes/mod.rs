@@ -1,4 +1,5 @@
-//! What only programs can do: processes, signals, timers and their own address spaces.
+//! Tests the features that only a separate program has: processes, signals, timers and its own
+//! address space.
 
 mod aio;
 mod children;
@@ -22,6 +23,7 @@ use crate::harness::see;
 use std::io::Error;
 use std::time::Duration;
 
+/// A short wait, which lets another thread or process reach its blocking call.
 const TICK: Duration = Duration::from_millis(20);
 
 /// Makes a C call, and returns its result or its error number.

@@ -1,4 +1,7 @@
-//! What a user without privileges may ask and change.
+//! Tests the calls that need privileges, and the settings that a process may change without them.
+//!
+//! `compare` asserts that Linux and the simulation give the same results. Many calls are invalid on
+//! purpose, so that their errors are compared too.
 
 use super::limits::become_a_user;
 use super::{c, see, spawn, wait, zeroed};
@@ -44,6 +47,8 @@ fn privileged_calls_fail() {
                 c!(syscall(libc::SYS_nfsservctl))
             );
             see!(seen, c!(sched_getscheduler(1)).map(drop), c!(sched_getparam(1, &mut zeroed())));
+            // Dropping all capabilities is allowed, and gaining one is not. `0x2008_0522` is
+            // `_LINUX_CAPABILITY_VERSION_3`.
             for sets in [[0_u32; 6], [1; 6]] {
                 see!(seen, c!(syscall(libc::SYS_capset, &mut [0x2008_0522_u32, 0], &sets)));
             }

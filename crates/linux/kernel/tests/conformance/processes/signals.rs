@@ -1,4 +1,8 @@
-//! Signals and the timers that send them.
+//! Tests signals and the timers that send them.
+//!
+//! `compare` runs a body on Linux and in the simulation, and asserts that both return the same.
+//! `see!` records values for that comparison. Some calls are invalid on purpose, such as those with
+//! signal 99 or timer 9, so that their errors are compared too.
 
 use super::cpu::{fault, skip_fault};
 use super::{TICK, c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
@@ -11,19 +15,20 @@ use std::thread::{scope, sleep};
 
 type Handler = extern "C" fn(i32, &mut siginfo_t, &mut ucontext_t);
 
-/// The signal and the code of each run of [`note`].
+/// The signal number and the `si_code` of each call of [`note`].
 static HANDLED: Mutex<Vec<(i32, i32)>> = Mutex::new(Vec::new());
 
 pub(super) extern "C" fn note(signal: i32, info: &mut siginfo_t, _: &mut ucontext_t) {
     HANDLED.lock().unwrap().push((signal, info.si_code));
 }
 
+/// Takes the signals that [`note`] has recorded since the last call.
 pub(super) fn handled() -> Vec<(i32, i32)> {
     HANDLED.lock().unwrap().drain(..).collect()
 }
 
 pub(super) fn handle(signal: i32, handler: Handler, flags: i32) {
-    // A handler must not allocate.
+    // Reserve space now, because `note` must not allocate inside a signal handler.
     HANDLED.lock().unwrap().reserve(100);
     let sa_sigaction = handler as usize;
     let sa_flags = flags | libc::SA_SIGINFO;
@@ -37,11 +42,13 @@ pub(super) fn set(signals: &[i32]) -> sigset_t {
     set
 }
 
+/// Blocks exactly these signals, and unblocks all others.
 pub(super) fn block(signals: &[i32]) {
     c!(sigprocmask(libc::SIG_SETMASK, &set(signals), null_mut())).unwrap();
 }
 
-/// Makes a call during which the alarm goes off. It repeats, in case the call starts too late.
+/// Runs `call` while `SIGALRM` arrives every 200 ms. The timer repeats, in case the first signal
+/// arrives before the call blocks.
 fn alarmed<T>(call: impl FnOnce() -> T) -> T {
     let repeat = |tv_usec| {
         let it_value = libc::timeval { tv_sec: 0, tv_usec };
@@ -232,6 +239,7 @@ fn queued_signals_keep_their_order_and_their_values() {
             see!(seen, signal, info.si_code, unsafe { info.si_value() }.sival_ptr);
         }
         see!(seen, c!(sigqueue(own, 99, value(0))), c!(sigqueue(i32::MAX, 0, value(0))));
+        // The kernel's signal set has 8 bytes, so a size of 4 is invalid.
         see!(seen, c!(syscall(libc::SYS_rt_sigprocmask, libc::SIG_BLOCK, &all, 0_usize, 4_usize)));
         seen
     });

@@ -63,6 +63,7 @@ fn a_periodic_timer_keeps_its_phase_and_counts_overruns() {
         let mut seen = Vec::new();
         let mut current = zeroed::<itimerspec>();
         block(&[SIGALRM]);
+        // The timer has already expired three times, and is next due in 500 s.
         let past = setting(now(CLOCK_REALTIME) - 2500 * SECOND, 1000 * SECOND);
         let timer = start(CLOCK_REALTIME, (SIGALRM, 0), TIMER_ABSTIME, past);
         see!(
@@ -71,9 +72,11 @@ fn a_periodic_timer_keeps_its_phase_and_counts_overruns() {
             c!(timer_getoverrun(timer)),
             c!(timer_gettime(timer, &mut current))
         );
+        // Round to hundreds of seconds, because real time passes on Linux.
         see!(seen, (current.it_value.tv_sec + 50) / 100);
         start(CLOCK_MONOTONIC, (SIGALRM, 0), 0, setting(TICK, Duration::from_micros(1)));
         sleep(3 * TICK);
+        // The timer has expired every microsecond for at least two ticks, or 40 ms.
         see!(seen, take(SIGALRM).1 >= 40_000);
         seen
     });
@@ -117,7 +120,7 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
         let mut signals = Vec::new();
         while signals.len() < 2 {
             compute(TICK);
-            // The handler takes the same lock.
+            // `handled` takes the handler's lock, so a signal during that call would deadlock.
             block(&[libc::SIGPROF, SIGALRM]);
             signals.extend(handled());
             block(&[]);
@@ -137,7 +140,9 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
     });
 }
 
-/// Waits in various ways for 100 seconds from now, and returns how long each wait has taken.
+/// Waits for 100 seconds in eight ways, and returns the seconds that each wait has taken. The first
+/// four have absolute deadlines and the next three relative ones. The last is absolute, and is
+/// canceled if the wall clock is set.
 fn wait_in_every_way() -> Vec<u64> {
     let began = now(CLOCK_MONOTONIC);
     let until = now(CLOCK_REALTIME) + 100 * SECOND;
@@ -171,7 +176,11 @@ fn wait_in_every_way() -> Vec<u64> {
     })
 }
 
-/// A test cannot set the host's clock, so this follows clock_settime(2) and timerfd_create(2).
+/// After 10 s the wall clock steps, which moves only the absolute deadlines: a step of -50 s makes
+/// them take 150 s. A wall clock that runs 20% slow makes them take 125 s.
+///
+/// The expected times come from clock_settime(2) and timerfd_create(2), because a test cannot set
+/// the host's clock.
 #[isolated::test]
 fn absolute_waits_follow_the_wall_clock_and_relative_ones_do_not() {
     if !program::begin(|_| wait_in_every_way()) {
@@ -196,6 +205,8 @@ fn absolute_waits_follow_the_wall_clock_and_relative_ones_do_not() {
     assert_eq!(seen, Some(format!("{:#?}", [125, 125, 125, 125, 100, 100, 100, 125])));
 }
 
+/// .NET repeats a loop until it has taken measurable time, but computing takes no virtual time. So
+/// the simulation recognizes .NET by a thread's name, and makes its clock reads take time.
 #[isolated::test]
 #[expect(clippy::disallowed_methods, reason = "the clock is what is tested")]
 fn dotnet_can_time_a_loop() {
@@ -216,7 +227,8 @@ fn time_sleep(micros: u64) -> u128 {
     (now(CLOCK_MONOTONIC) - start).as_micros()
 }
 
-/// A busy host delays some sleeps further, so this looks at the shortest.
+/// Timer slack, by which Linux may delay a wakeup, must not grow over consecutive sleeps. A busy
+/// host delays some sleeps further, so the test looks at the shortest.
 #[isolated::test]
 fn repeated_sleeps_get_their_slack_only_once() {
     compare(|_| {
@@ -242,7 +254,10 @@ fn a_reset_restores_the_inherited_slack() {
     });
 }
 
-/// Linux promises only that a sleep is not early, so there is nothing to compare with.
+/// A short sleep takes its length plus the timer slack, which is 50 µs by default. Cases saved by
+/// earlier releases keep their rules: a growing slack, or none.
+///
+/// This runs only in the simulation, because Linux promises only that a sleep does not end early.
 #[isolated::test]
 fn a_case_keeps_the_slack_of_its_release() {
     let sleep_in_every_way = |_: &_| {

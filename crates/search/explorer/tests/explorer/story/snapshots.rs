@@ -1,4 +1,6 @@
-//! Tests that a shrunk failure has the digests of cold runs, whatever snapshots change.
+//! Tests that a shrunk failure has the digests of cold runs, even if snapshots change a digest.
+//!
+//! A *cold* run starts from the beginning instead of from a snapshot.
 
 use super::case;
 use super::pair::{Pair, Pairs};
@@ -10,12 +12,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use world::Faults;
 
+/// The digest of every cold run.
 const COLD: u64 = 1;
 
-/// Fails every case. From a snapshot, a case that contains `sensitive` has another digest.
+/// An engine that fails every case. From a snapshot, a case whose text contains `sensitive` has
+/// another digest than `COLD`.
 #[derive(Debug)]
 struct Forking {
     sensitive: &'static str,
+    /// Whether snapshots were blamed for a difference, which turns them off.
     is_blamed: AtomicBool,
 }
 
@@ -78,13 +83,14 @@ fn shrink(sensitive: &'static str) -> (Counterexample, bool) {
 
 #[test]
 fn the_original_case_keeps_its_cold_digest() {
-    // The shrinker removes every call with an amount.
+    // The shrinker removes every call with an amount, so snapshots affect only the original case.
     let (shrunk, has_snapshots) = shrink("amount");
     assert_eq!((shrunk.digest, shrunk.small_digest, has_snapshots), (COLD, COLD, true));
 }
 
 #[test]
 fn shrinking_starts_again_without_snapshots_if_they_change_its_result() {
+    // Every case contains the scenario's name, so snapshots affect the shrunk case too.
     let (shrunk, has_snapshots) = shrink("pair");
     assert_eq!((shrunk.digest, shrunk.small_digest, has_snapshots), (COLD, COLD, false));
 }
