@@ -145,6 +145,7 @@ check_documents() {
     cd "$work/my-protocol"
     step cargo run -- list
     step cargo test careless -- --nocapture
+    TRIBUNAL_SEED=0x29 cargo test no_money -- --nocapture
     guide_block 'fuzzing-and-ci.md' 'cargo test' | sed 's/=10m /=2s /' >"$work/jobs.sh"
     step bash -e "$work/jobs.sh"
     mkdir -p .config
