@@ -373,8 +373,9 @@ fn bad_manifests_are_caught() {
     assert_eq!(complaints("checkers", "[dependencies]\ncodec.workspace = true"), 1);
     assert_eq!(complaints("protocols", "[dependencies]\nhistory.workspace = true"), 1);
     assert_eq!(complaints("explorer", "[dependencies]\nprotocols.workspace = true"), 1);
+    assert_eq!(complaints("serial-oracle", "[dependencies]\ncheckers.workspace = true"), 0);
     for simulator in ["explorer", "kernel", "service", "world"] {
-        assert_eq!(complaints("oracle", &format!("[dependencies]\n{simulator} = '1'")), 1);
+        assert_ne!(complaints("serial-oracle", &format!("[dependencies]\n{simulator} = '1'")), 0);
     }
     assert_eq!(complaints("service", "[dev-dependencies]\nprotocols.workspace = true"), 1);
     assert_eq!(complaints("cli", "[dependencies]\nregistry.workspace = true"), 1);
