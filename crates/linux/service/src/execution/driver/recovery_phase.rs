@@ -70,7 +70,7 @@ impl RecoveryHandle<'_> {
 
     /// Returns whether the case has a recovery phase. Those of earlier releases do not.
     pub fn is_enabled(self) -> bool {
-        self.shared.state().input.settings().watch_s.is_some()
+        self.shared.state().input.has_recovery_phase()
     }
 
     /// Returns whether the requests that only decide recovery have begun.

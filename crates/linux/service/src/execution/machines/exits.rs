@@ -4,22 +4,20 @@
 //! order in which they apply:
 //!
 //! 1. A member that leaves its cluster may exit, and stays down.
-//! 2. A machine that cannot start on a damaged disk is *lost*, if `may_lose` allows that.
-//! 3. A process restarts if its supervisor or its Compose file allows the exit, or if its disk has
-//!    returned an error. It fails the test only if it keeps exiting after the faults.
-//! 4. A Compose service that exits with status 0 may be a one-off task. `stops` records that.
+//! 2. If a restart would follow, but the status says that a shell could not start the program, the
+//!    verdict is `Unknown`: the test's command is probably wrong.
+//! 3. A machine that cannot start on a damaged disk is *lost*, if `may_lose` allows that.
+//! 4. A process restarts if its supervisor or its Compose file allows the exit, or if its disk has
+//!    returned an error. `restarts` says when it fails the test by exiting again and again.
+//! 5. A Compose service that exits with status 0 may be a one-off task. `stops` records that.
+//! 6. In the first run, the verdict is `Unknown` if the test may be waiting for the node.
 //!
-//! A machine's *supervisor* is its restart policy. The *heal* ends all faults. A *system* (a test
-//! from a `tribunal.toml`) then has a *recovery phase*. Part of that is the *watch*, in which the
-//! machines idle so that a crash loop can show.
+//! A machine's *supervisor* is its restart policy. The *heal* ends all faults. A *system* is a test
+//! from a `tribunal.toml`. The *first run* of a test has no case, and collects what it declares.
 
 use super::dependencies::restart_hint;
-use super::readiness::ready_timeout;
-use super::recovery::raise_stable_time;
-use crate::evidence::Fact;
-use crate::evidence::recovery::LateExit;
+use super::restarts::MANY_FAILURES;
 use crate::execution::findings::panics::panic_before_exit;
-use crate::execution::state::machine::STABLE_TIME;
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::Status;
 use checkers::{Anomaly, Verdict};
@@ -27,31 +25,19 @@ use explorer::output::{PrintedPanic, cause, gist, quote};
 use explorer::signature::add_consequence;
 use kernel::control;
 use node::NodeId;
-use std::time::Duration;
 use world::EventKind;
-use world::parts::nanos;
 
-/// The delay before an exited process is restarted, in nanoseconds.
-const RESTART_DELAY: u64 = 100_000_000;
 /// How long before its exit a program may have printed the reason, in nanoseconds.
 const LAST_WORDS_TIME: u64 = 1_000_000_000;
-/// The number of failed exits after the heal at which a node counts as exiting repeatedly.
-const MANY_FAILURES: u32 = 2;
 /// The statuses with which a shell says that it could not start a program.
 const CANNOT_START: [i32; 2] = [126, 127];
-/// The most times that the restart delay doubles for consecutive failures.
-const MAX_DOUBLINGS: u32 = 6;
-/// The limit in place of [`MAX_DOUBLINGS`] after the faults, in a case with a recovery phase.
-const MAX_LATE_DOUBLINGS: u32 = 8;
-/// The most times that the restart delay doubles for exits during the watch.
-const MAX_WATCHED_DOUBLINGS: u32 = 7;
 
 /// How a process has ended.
 pub(in crate::execution) struct Exit {
     /// The exit status, or `None` if there is none, as when a closure returns or panics.
-    status: Option<i32>,
+    pub(super) status: Option<i32>,
     /// The description for the user.
-    text: String,
+    pub(super) text: String,
     /// The status and the first words of the reason, for the signature.
     kind: String,
 }
@@ -73,15 +59,15 @@ struct LastWords {
 
 /// What a machine's policy says about an exit.
 #[derive(Clone, Copy)]
-struct Ruling {
+pub(super) struct Ruling {
     /// The next state of a Compose service's life cycle, or `None` for any other machine.
-    next: Option<Status>,
+    pub(super) next: Option<Status>,
     /// Whether the supervisor or the Compose file restarts the process after this exit.
-    may_exit: bool,
+    pub(super) may_exit: bool,
 }
 
 /// The action that an exit still needs once the state is unlocked.
-enum Aftermath {
+pub(super) enum Aftermath {
     /// No action, because the run is ending or the machine has already been stopped.
     Nothing,
     /// Kill the process's remaining threads.
@@ -257,119 +243,6 @@ impl State {
         } else {
             self.found(Verdict::Violated(failure));
         }
-    }
-
-    /// Handles an exit that is followed by a restart, unless the node keeps exiting.
-    fn plan_restart(&mut self, node: NodeId, exit: Exit, ruling: Ruling) -> Aftermath {
-        let supervisor = self.topology[node].supervisor.as_ref();
-        // If the supervisor lists statuses, those are intended exits, and not failures.
-        let is_listed =
-            ruling.may_exit && supervisor.is_some_and(|policy| policy.statuses.is_some());
-        // A Rust test has no recovery phase to notice a loop of exits with status 0, so every exit
-        // of a supervised node counts as a failure.
-        let must_get_stable = supervisor.is_some() && !self.input.is_system();
-        let is_failure = exit.status != Some(0) && !is_listed || must_get_stable;
-
-        if let Some(verdict) = self.crash_loop(node, is_failure, &exit.text) {
-            self.found(verdict);
-            return Aftermath::Nothing;
-        }
-        if must_get_stable {
-            raise_stable_time(&mut self.topology[node], &self.input.options);
-        }
-
-        let name = self.topology.name(node);
-        // In a case without a recovery phase, a node's second failure during the watch is a loop.
-        if is_failure
-            && let Some(failed) = &mut self.driven.watched
-            && !failed.insert(node)
-        {
-            let text =
-                format!("{name} keeps exiting, although the faults have ended: {}", exit.text);
-            self.found(Verdict::violated("progress", "not ready", text));
-            return Aftermath::Nothing;
-        }
-
-        let text = format!("exits: {}", exit.text);
-        self.note(EventKind::Mark, node, None, &text, || text.clone());
-        self.set_down(node);
-        self.count_exit(node, ruling.may_exit && is_failure);
-
-        let delay = self.restart_delay(node, ruling);
-
-        // The recovery phase judges the exits that no fault explains.
-        if !is_listed && !self.has_faults() {
-            let at = Duration::from_nanos(kernel::now() + delay);
-            let group = self.topology.group_name(node).to_owned();
-            let Exit { status, text, .. } = exit;
-            self.driven.recovery.exits.push(LateExit { at, name, group, status, text });
-        }
-
-        // A new token cancels any earlier plan to start the node.
-        let host = &mut self.topology[node].host;
-        host.token += 1;
-        Aftermath::Restart { delay, token: host.token }
-    }
-
-    /// Updates a node's exit counters. `is_failure` is `true` for a failed exit that the node's
-    /// restart policy allows.
-    fn count_exit(&mut self, node: NodeId, is_failure: bool) {
-        let is_late = is_failure && !self.has_faults();
-        let machine = &mut self.topology[node];
-
-        machine.watched_exits += u32::from(self.driven.recovery.throttle.is_some());
-        machine.has_failed = is_failure && machine.uptime() < STABLE_TIME;
-        machine.quick_failures = if machine.has_failed { machine.quick_failures + 1 } else { 0 };
-        machine.late_failures += u32::from(is_late);
-
-        if machine.late_failures == MANY_FAILURES {
-            self.findings.add(Fact::KeepsExiting(self.topology.name(node)));
-        }
-    }
-
-    /// Returns the time until a node that has just exited starts again.
-    fn restart_delay(&self, node: NodeId, ruling: Ruling) -> u64 {
-        if let Some(Status::Restarting(delay)) = ruling.next {
-            return nanos(delay);
-        }
-
-        // Each start costs real time, so the delay doubles with every second failure in a row.
-        let machine = &self.topology[node];
-        let failures = match ruling.may_exit {
-            true => machine.quick_failures,
-            false => machine.crash_loop.map_or(0, |(_, count)| count),
-        };
-        let is_late = self.input.settings().watch_s.is_some() && !self.has_faults();
-        let for_failures =
-            (failures / 2).min(if is_late { MAX_LATE_DOUBLINGS } else { MAX_DOUBLINGS });
-
-        // During a watch, it also doubles four times over every `throttle` exits of any kind.
-        let throttle = self.driven.recovery.throttle;
-        let for_watch = throttle.map_or(0, |throttle| 4 * machine.watched_exits / throttle);
-        RESTART_DELAY << for_failures.max(for_watch.min(MAX_WATCHED_DOUBLINGS))
-    }
-
-    /// Counts an exit, and returns a violation if the node is in a crash loop: without faults, it
-    /// has kept failing for the whole readiness timeout. A case with a recovery phase gets no
-    /// violation here, because that phase judges crash loops itself.
-    fn crash_loop(&mut self, node: NodeId, is_failure: bool, why: &str) -> Option<Verdict> {
-        let name = self.topology.name(node);
-        let has_faults = self.has_faults();
-        let machine = &mut self.topology[node];
-        let was_stable = machine.uptime() >= machine.stable_time.unwrap_or(STABLE_TIME);
-        if has_faults || !is_failure || was_stable {
-            machine.crash_loop = None;
-            return None;
-        }
-
-        let now = kernel::now();
-        let (since, count) = machine.crash_loop.get_or_insert((now, 0));
-        *count += 1;
-
-        let text = format!("{name} keeps exiting, {count} times since the faults ended: {why}");
-        let is_over = now - *since >= nanos(ready_timeout(&self.input.options))
-            && self.input.settings().watch_s.is_none();
-        is_over.then(|| Verdict::violated("progress", "not ready", text))
     }
 
     /// Describes a call of `exit` or a fatal signal, with a program's last lines of output.

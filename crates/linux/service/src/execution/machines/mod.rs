@@ -8,6 +8,7 @@
 //! - `stops`: planned stops, kills, and the end of a one-off task
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `exits`: the end of a node's process
+//! - `restarts`: the delay before a restart, and the nodes that keep exiting
 //! - `losses`: the machines that may stay down after damage to their disks
 //! - `recovery`: waits until the machines have recovered from their faults
 //! - `dependencies`: the hint for a service that exits during another's outage
@@ -25,6 +26,7 @@ mod losses;
 pub(super) mod machine;
 pub(super) mod readiness;
 mod recovery;
+mod restarts;
 pub(super) mod runtimes;
 pub(super) mod setup;
 pub(super) mod stops;

@@ -175,7 +175,7 @@ impl SharedRun {
                 let state = self.state();
 
                 // In a recovery phase, a machine gets all the time that a system has to recover.
-                if state.faults.is_healed() && state.input.settings().watch_s.is_some() {
+                if state.faults.is_healed() && state.input.has_recovery_phase() {
                     limit = limit.max(LIMIT);
                 }
                 state.input.is_first_run()

@@ -5,7 +5,7 @@
 //!
 //! A node with `Machine::restart_on_exit` must also be *stable*: its current process has run well
 //! beyond the uptime at which earlier ones exited. A node that never becomes stable is in a crash
-//! loop, which `exits` reports. A system checks this in its recovery phase instead.
+//! loop, which `restarts` reports. A system checks this in its recovery phase instead.
 
 use super::readiness::ready_timeout;
 use crate::execution::state::faults::Adversary;

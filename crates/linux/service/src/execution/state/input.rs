@@ -65,6 +65,12 @@ impl Input {
         self.options.client_kind.is_system()
     }
 
+    /// Returns whether the case has a recovery phase. The first run has none, nor does a case that
+    /// was saved by a release without such phases.
+    pub(in crate::execution) fn has_recovery_phase(&self) -> bool {
+        self.settings().watch_s.is_some()
+    }
+
     /// Returns the case's seed, or 0 in the first run.
     pub(in crate::execution) fn seed(&self) -> u64 {
         self.case().map_or(0, |case| case.seed.0)

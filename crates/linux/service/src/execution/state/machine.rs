@@ -86,9 +86,7 @@ pub(in crate::execution) struct Machine {
     pub(in crate::execution) late_failures: u32,
     /// The number of its exits during the recovery phase's watch.
     pub(in crate::execution) watched_exits: u32,
-    /// The start time and the number of exits of the current crash loop: a series of failures soon
-    /// after each start, without a fault.
-    pub(in crate::execution) crash_loop: Option<(u64, u32)>,
+    pub(in crate::execution) crash_loop: Option<CrashLoop>,
     /// How long its process must run to count as recovered, once `restart_on_exit` has applied.
     pub(in crate::execution) stable_time: Option<u64>,
     /// When its process should have recovered from its last restart, pause or disk fault.
@@ -269,6 +267,15 @@ impl Supervisor {
         let is_rejected = self.rejects_success && status == Some(0);
         self.statuses.as_ref().is_none_or(is_listed) && !is_rejected
     }
+}
+
+/// A series of failed exits, each soon after a start, while no fault is in progress.
+#[derive(Clone, Copy)]
+pub(in crate::execution) struct CrashLoop {
+    /// The time of the first exit, in nanoseconds.
+    pub(in crate::execution) since: u64,
+    /// The number of exits.
+    pub(in crate::execution) count: u32,
 }
 
 /// What faults have done to a machine's disk.
