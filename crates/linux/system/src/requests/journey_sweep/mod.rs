@@ -2,7 +2,9 @@
 //!
 //! A *journey* is the recorded HTTP requests of a user's script. A write's *scene* is the state of
 //! the system just before it, and the other writes that succeed there are its *partners*.
-//! [`passes`] has an example of these terms.
+//! A *pair* is two different writes, which race if one is a partner in the scene of the other. A
+//! write is *visible* if a read shows its effect. A scene is *usable* if its write replays as
+//! recorded, and its serial runs succeed and agree. [`passes`] has more terms.
 //!
 //! The *sweep* tries a fault or a *hold* (a delay) at each message and disk write of a request. A
 //! journey has far more such cases than `[requests]`, and most bugs are at a commit. So a campaign
@@ -15,6 +17,14 @@
 //! Planning takes several runs in each scene, so the first pass is planned in *stages*, each just
 //! before it runs. A stage is one scene in one [`Round`]. A fork server keeps the snapshot of one
 //! scene, which then serves both the planning and the cases.
+//!
+//! For example, a journey with the visible writes `book` and then `cancel` has six stages:
+//!
+//! | round     | scene of `book`                        | scene of `cancel`                   |
+//! |-----------|----------------------------------------|-------------------------------------|
+//! | `Own`     | 0: `book` alone                        | 1: `cancel` alone                   |
+//! | `Later`   | 2: with the reads, and with `cancel`   | 3: with the reads                   |
+//! | `Earlier` | 4: empty, because no write is earlier  | 5: with `book`, unless 2 races them |
 //!
 //! - `scenes`: tries each write in its own scene, and in those of other writes
 //! - `caches`: races the reads with each write
@@ -54,13 +64,43 @@ enum Round {
     Earlier,
 }
 
+/// All rounds, each at the index of its discriminant.
 const ROUNDS: [Round; 3] = [Round::Own, Round::Later, Round::Earlier];
+
+/// Identifies a stage of the first pass.
+#[derive(Clone, Copy)]
+struct StageId {
+    round: Round,
+    /// The index of the write in whose scene the stage's cases start.
+    write: usize,
+}
+
+impl StageId {
+    /// Returns the stage at an index of the first pass, in a journey with `write_count` writes.
+    fn from_index(index: usize, write_count: usize) -> Self {
+        Self { round: ROUNDS[index / write_count], write: index % write_count }
+    }
+
+    /// Returns the stage's index in the first pass, in a journey with `write_count` writes.
+    fn to_index(self, write_count: usize) -> usize {
+        self.round as usize * write_count + self.write
+    }
+}
+
+/// What the plan has at a position.
+enum Lookup<'a> {
+    Case(&'a PlannedCase),
+    /// The position is beyond the plan, which has `length` cases.
+    PastEnd {
+        length: u64,
+    },
+}
 
 /// The plan of a journey's cases, which grows as the campaign goes on.
 pub(crate) struct JourneySweep {
     scenes: Scenes,
     pairs: Pairs,
-    /// The first pass, round by round.
+    /// The first pass, in the order of [`StageId::to_index`].
     stages: Vec<OnceLock<Stage>>,
     rest: OnceLock<Stage>,
     outlook: Arc<Outlook>,
@@ -94,16 +134,18 @@ impl JourneySweep {
         }
     }
 
-    /// Returns a stage of the first pass, and plans it if needed.
-    fn stage(&self, service: &Service, index: usize) -> &Stage {
-        let count = self.scenes.writes().len();
-        self.stages[index].get_or_init(|| {
-            self.plan_stage(service, ROUNDS[index / count], index % count).unwrap_or_default()
-        })
+    /// Returns the cell that holds a stage once it is planned.
+    fn stage_cell(&self, id: StageId) -> &OnceLock<Stage> {
+        &self.stages[id.to_index(self.scenes.writes().len())]
     }
 
-    /// Plans one round in a write's scene. Returns `None` if that scene cannot be tested.
-    fn plan_stage(&self, service: &Service, round: Round, write: usize) -> Option<Stage> {
+    /// Returns a stage of the first pass, and plans it if needed.
+    fn stage(&self, service: &Service, id: StageId) -> &Stage {
+        self.stage_cell(id).get_or_init(|| self.plan_stage(service, id).unwrap_or_default())
+    }
+
+    /// Plans one round in a write's scene. Returns `None` if that scene is not usable.
+    fn plan_stage(&self, service: &Service, StageId { round, write }: StageId) -> Option<Stage> {
         let scene = self.scenes.get(service, write).as_ref().ok()?;
         let pairs = &self.pairs.first;
         let mut cases = Vec::new();
@@ -127,9 +169,9 @@ impl JourneySweep {
                 partners
             }
             Round::Earlier => {
-                let count = self.scenes.writes().len();
-                // These are the stages of `Round::Later` for the earlier writes.
-                let earlier = (count..count + write).map(|index| self.stage(service, index));
+                // The earlier writes may already have this one as a partner.
+                let earlier = (0..write)
+                    .map(|write| self.stage(service, StageId { round: Round::Later, write }));
                 let known = Vec::from_iter(earlier.flat_map(|stage| &stage.partners));
                 self.scenes.earlier_partners(service, scene, pairs, &known)
             }
@@ -152,27 +194,27 @@ impl JourneySweep {
 
     /// Plans until the first pass has more than `done` cases, or is complete. Returns their number.
     fn plan_until(&self, service: &Service, done: u64) -> u64 {
-        let count = self.scenes.writes().len();
+        let write_count = self.scenes.writes().len();
         loop {
             // Another thread may be planning too, so both numbers must come from one snapshot.
             let known = Vec::from_iter(self.known_stages());
             let cases = known.iter().map(|stage| stage.cases.len() as u64).sum();
-            let next = known.len();
-            if cases > done || next == self.stages.len() {
+            if cases > done || known.len() == self.stages.len() {
                 return cases;
             }
 
+            let StageId { round, write: next } = StageId::from_index(known.len(), write_count);
             self.outlook.set_stage(Some(format!(
-                "planning: write {} of {count}, round {} of {}",
-                next % count + 1,
-                next / count + 1,
+                "planning: write {} of {write_count}, round {} of {}",
+                next + 1,
+                round as usize + 1,
                 ROUNDS.len()
             )));
 
-            // A batch stays within its round, because a later round needs the earlier ones.
-            let round_end = (next / count + 1) * count;
-            let batch = Vec::from_iter(next..round_end.min(next + self.jobs));
-            process_pool::parallel_map(self.jobs, &batch, |index| _ = self.stage(service, *index));
+            // Only stages of one round are planned together, because a round needs those before it.
+            let writes = next..write_count.min(next + self.jobs);
+            let ids = Vec::from_iter(writes.map(|write| StageId { round, write }));
+            process_pool::parallel_map(self.jobs, &ids, |id| _ = self.stage(service, *id));
             self.outlook.set_stage(None);
         }
     }
@@ -208,15 +250,19 @@ impl JourneySweep {
         })
     }
 
-    /// Returns the case at a position. If the plan is shorter, the error is its number of cases.
-    fn planned(&self, service: &Service, position: u64) -> Result<&PlannedCase, u64> {
+    /// Looks up a position in the first pass and then in the rest, and plans that far if needed.
+    fn look_up(&self, service: &Service, position: u64) -> Lookup<'_> {
         let first = self.plan_until(service, position);
         if position < first {
-            return self.known_cases().nth(position as usize).ok_or(first);
+            let case = self.known_cases().nth(position as usize);
+            return case.map_or(Lookup::PastEnd { length: first }, Lookup::Case);
         }
 
         let rest = &self.rest(service).cases;
-        rest.get((position - first) as usize).ok_or(first + rest.len() as u64)
+        match rest.get((position - first) as usize) {
+            Some(case) => Lookup::Case(case),
+            None => Lookup::PastEnd { length: first + rest.len() as u64 },
+        }
     }
 
     /// Returns a case for each step and deviation of a saved case's calls. This prepares only that
@@ -245,11 +291,16 @@ impl Sweep for JourneySweep {
     }
 
     fn seed(&self, service: &Service, index: u64) -> Result<Seed, u64> {
-        self.planned(service, index).map(|_| seed_at(index)).map_err(|planned| index - planned)
+        match self.look_up(service, index) {
+            Lookup::Case(_) => Ok(seed_at(index)),
+            // The trait asks for the case's index among the random ones, which follow the plan.
+            Lookup::PastEnd { length } => Err(index - length),
+        }
     }
 
     fn case(&self, service: &Service, seed: Seed) -> Option<ServiceCase> {
-        let case = self.planned(service, position(seed)?).ok()?.build(service)?;
+        let Lookup::Case(planned) = self.look_up(service, position(seed)?) else { return None };
+        let case = planned.build(service)?;
         Some(ServiceCase { seed, ..case })
     }
 
@@ -288,7 +339,8 @@ impl Sweep for JourneySweep {
         (cases > done).then_some(cases)
     }
 
-    /// Puts a random case in the scene of its batch, with the writes that succeed there.
+    /// Puts a random case in a scene, with the writes that succeed there. A *batch* is a series of
+    /// random cases that start from one snapshot, so all its cases get the same scene.
     fn adapt(&self, service: &Service, case: &mut ServiceCase) {
         let partners = &self.first_partners(service);
         let mut scenes = self.scenes.usable(service);

@@ -6,9 +6,9 @@
 //!
 //! [`passes`](super::passes) defines *scene*, *partner* and *first pass*.
 
-use super::JourneySweep;
 use super::passes::MAX_COMMITS;
 use super::scenes::{Obstacle, Partner, Scene, journey};
+use super::{JourneySweep, Round, StageId};
 use crate::sweep::steps;
 use explorer::story::plural;
 use serde::Serialize;
@@ -74,8 +74,8 @@ impl<'a> Progress<'a> {
 
     /// Returns how far the campaign has got with the write that has this index and name.
     fn reach(&self, index: usize, name: &str) -> Reach {
-        // The first round has one stage for each write, with that write's own cases.
-        let own_cases = self.sweep.stages[index].get().map(|stage| stage.cases.len().max(1) as u64);
+        let own_stage = self.sweep.stage_cell(StageId { round: Round::Own, write: index });
+        let own_cases = own_stage.get().map(|stage| stage.cases.len().max(1) as u64);
         if self.is_complete() {
             Reach::All
         } else if own_cases.is_some_and(|count| self.tallies.in_scene(name) >= count) {
