@@ -137,8 +137,8 @@ impl Chooser<'_> {
             });
         }
 
-        let mut rows = Vec::from_iter(self.summarize(&hidden).map(Err));
-        rows.extend(add_replies(&chosen, self.events).into_iter().map(Ok));
+        let mut rows = Vec::from_iter(self.summarize(&hidden).map(Row::Hidden));
+        rows.extend(add_replies(&chosen, self.events).into_iter().map(Row::Shown));
         rows
     }
 

@@ -85,13 +85,13 @@ pub(super) fn name_causes(
 
     for position in 0..rows.len() {
         let (above, rest) = rows.split_at_mut(position);
-        let Ok(write) = &mut rest[0] else { continue };
+        let Row::Shown(write) = &mut rest[0] else { continue };
         if write.verb.is_none() {
             continue;
         }
         let Some(&cause) = causes.get(&write.event) else { continue };
 
-        let nearby = above.iter().rev().take(NEARBY_ROWS).flatten();
+        let nearby = above.iter().rev().take(NEARBY_ROWS).filter_map(Row::line);
         let is_shown = nearby.filter(|line| line.kind(events).is_some()).any(|line| {
             let is_same_handler = causes.get(&line.event) == Some(&cause);
             line.event == cause || is_same_handler || sends(&events[line.event], &events[cause])

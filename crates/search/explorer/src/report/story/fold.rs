@@ -1,9 +1,9 @@
 //! Hides the least important lines of a long trace, and summarizes them.
 //!
 //! Lines are kept by their [`Rank`]. Within a rank, later lines are preferred, because they are
-//! closer to the failure. A *gap* is a stretch of hidden lines. A *row* is a kept line (`Ok`) or a
-//! summary of hidden ones (`Err`). Summaries take rows too, so their placement decides how many
-//! lines fit. A trace is *crowded* if it has too many gaps to summarize each one.
+//! closer to the failure. A *gap* is a stretch of hidden lines. A [`Row`] is a kept line or a
+//! summary of hidden ones. Summaries take rows too, so their placement decides how many lines fit.
+//! A trace is *crowded* if it has too many gaps to summarize each one.
 
 use super::merge::join;
 use super::model::{Line, Rank, Row};
@@ -35,7 +35,7 @@ pub fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) 
 
     if noise.is_empty() || lines.len() <= most {
         let rows = fold(&lines, most, Summary::PerGap);
-        let hides_no_write = count_essential(rows.iter().flatten()) == essential;
+        let hides_no_write = count_essential(rows.iter().filter_map(Row::line)) == essential;
         // If the vital lines fill the trace by themselves, fewer summaries would save no write.
         if hides_no_write || count_up_to(&lines, Rank::Vital) >= most {
             return rows;
@@ -135,12 +135,12 @@ fn rows_with_gaps(lines: &[Line], kept: &[bool]) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut next = 0;
     for gap in gaps(kept) {
-        rows.extend(lines[next..gap.start].iter().cloned().map(Ok));
+        rows.extend(lines[next..gap.start].iter().cloned().map(Row::Shown));
         next = gap.end;
-        rows.push(Err(summarize(&lines[gap])));
+        rows.push(Row::Hidden(summarize(&lines[gap])));
     }
 
-    rows.extend(lines[next..].iter().cloned().map(Ok));
+    rows.extend(lines[next..].iter().cloned().map(Row::Shown));
     rows
 }
 
@@ -148,11 +148,11 @@ fn rows_below_summary(lines: &[Line], kept: &[bool]) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut hidden = Vec::new();
     for (line, is_kept) in lines.iter().cloned().zip(kept) {
-        if *is_kept { rows.push(Ok(line)) } else { hidden.push(line) }
+        if *is_kept { rows.push(Row::Shown(line)) } else { hidden.push(line) }
     }
 
     if !hidden.is_empty() {
-        rows.insert(0, Err(format!("between these lines, {}", summarize(&hidden))));
+        rows.insert(0, Row::Hidden(format!("between these lines, {}", summarize(&hidden))));
     }
     rows
 }
@@ -212,8 +212,11 @@ mod tests {
 
     fn folded(ranks: &str, most: usize) -> String {
         let rows = fold(&lines(ranks), most, Summary::PerGap).into_iter();
-        rows.map(|rows| rows.map_or_else(|hidden| format!("({hidden})"), |line| line.text))
-            .collect()
+        let text = |row: Row| match row {
+            Row::Shown(line) => line.text,
+            Row::Hidden(summary) => format!("({summary})"),
+        };
+        rows.map(text).collect()
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Lays a trace out: in a column for each machine, or as a list that names each line's machine.
 //!
-//! A [`Row`] is a line (`Ok`) or a summary of hidden lines (`Err`). Widths count characters.
+//! A [`Row`] is a line or a summary of hidden lines. Widths count characters.
 
 use super::legend::mentions;
 use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
@@ -108,7 +108,7 @@ impl Layout<'_> {
     /// Returns the trace as a list, whose lines are wrapped at `line_width`.
     pub fn as_list(&self, line_width: usize) -> Vec<String> {
         let name = |line: &Line| if self.is_heal(line) { "" } else { self.name(line.node) };
-        let lengths = self.rows.iter().flatten().map(|line| name(line).chars().count());
+        let lengths = self.rows.iter().filter_map(Row::line).map(|line| name(line).chars().count());
         let width = lengths.max().unwrap_or(0);
 
         self.format_rows(LIST_TIME_WIDTH, &|time, line| {
@@ -143,16 +143,16 @@ impl Layout<'_> {
         let mut logs = self.logs.iter().peekable();
         for row in self.rows {
             match row {
-                Ok(line) if self.events[line.event].is_log() => {
+                Row::Shown(line) if self.events[line.event].is_log() => {
                     story.push(log(&self.events[line.event], &line.text));
                 }
-                Ok(line) => {
+                Row::Shown(line) => {
                     while let Some(earlier) = logs.next_if(|index| **index < line.event) {
                         story.push(inserted_log(earlier));
                     }
                     story.extend(format_line(&padded_time(line.at), line));
                 }
-                Err(hidden) => story.push(gap(hidden)),
+                Row::Hidden(hidden) => story.push(gap(hidden)),
             }
         }
         story.extend(logs.map(inserted_log));
@@ -175,7 +175,8 @@ impl Layout<'_> {
     fn title(&self, node: usize) -> String {
         let name = self.name(node);
         let id = format!("n{node}");
-        let is_mentioned = self.rows.iter().flatten().any(|line| mentions(&line.text, &id));
+        let is_mentioned =
+            self.rows.iter().filter_map(Row::line).any(|line| mentions(&line.text, &id));
         if is_mentioned && name != id { format!("{name} ({id})") } else { name.to_owned() }
     }
 
@@ -183,7 +184,7 @@ impl Layout<'_> {
     fn machine_lines(&self) -> impl Iterator<Item = &Line> {
         self.rows
             .iter()
-            .flatten()
+            .filter_map(Row::line)
             .filter(|line| !self.events[line.event].is_log() && !self.is_heal(line))
     }
 

@@ -80,7 +80,11 @@ fn lines_are_joined_where_no_order_is_lost() {
     };
     let names = ["n0", "n1", "n2"].map(String::from);
     let rows = super::fold::shorten(lines.map(line).into(), &["Ping"], &names, 7).into_iter();
-    let rows: Vec<_> = rows.map(|rows| rows.map_or_else(|hidden| hidden, |l| l.text)).collect();
+    let text = |row: super::model::Row| match row {
+        super::model::Row::Shown(line) => line.text,
+        super::model::Row::Hidden(summary) => summary,
+    };
+    let rows: Vec<_> = rows.map(text).collect();
     let hidden = "between these lines, 1 more: Ping";
     assert_eq!(rows, [hidden, "force A, B (then n1)", "C", "D", "C", "FAULT", "C"]);
 }

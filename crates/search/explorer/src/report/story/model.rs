@@ -50,8 +50,23 @@ pub struct Line {
     pub verb: Option<&'static str>,
 }
 
-/// A shown line (`Ok`), or a summary of hidden ones (`Err`).
-pub type Row = Result<Line, String>;
+/// An entry of a shortened trace.
+pub enum Row {
+    /// A line that the trace keeps.
+    Shown(Line),
+    /// A summary of lines that the trace leaves out.
+    Hidden(String),
+}
+
+impl Row {
+    /// Returns the row's line, or `None` for a summary.
+    pub(super) fn line(&self) -> Option<&Line> {
+        match self {
+            Self::Shown(line) => Some(line),
+            Self::Hidden(_) => None,
+        }
+    }
+}
 
 impl Line {
     /// Returns the kind of the line's event, or `None` if that event is on another machine. This
