@@ -168,8 +168,8 @@ pub(crate) fn is_doctest(program: &Path) -> bool {
 /// Returns whether `cargo run` has given its program to the runner.
 ///
 /// A `#[test]` that calls `tribunal test` on its package's binary has the same environment
-/// variables, so this also requires that a runner is configured. If one were, that test would run
-/// inside a simulation itself.
+/// variables. Only the configuration tells the two apart. Without Tribunal as the runner, the caller
+/// must be such a test. With it, the test itself would be simulated, so the caller is `cargo run`.
 pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
     // With cargo's `build-dir`, only a lock file stays beside the programs.
     let marks = [".fingerprint", ".cargo-lock", ".cargo-artifact-lock"];
@@ -181,21 +181,41 @@ pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
 /// Returns whether a variable or one of cargo's configuration files sets this command as the
 /// runner.
 fn has_runner(directory: &Path) -> bool {
-    // Match only the arguments, because the runner's program may have any name, as in
-    // `cargo run -- test --`.
-    let is_ours = |runner: &str| runner.contains("test") && runner.contains("--");
     let sets_runner = |file: PathBuf| {
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let config: toml::Table = text.parse().unwrap_or_default();
         let targets = config.get("target").and_then(toml::Value::as_table);
         let mut runners =
             targets.into_iter().flatten().filter_map(|(_, target)| target.get("runner"));
-        runners.any(|runner| is_ours(&runner.to_string()))
+        runners.any(|runner| is_own_runner(&runner.to_string()))
     };
 
     let folders = directory.ancestors().map(|folder| folder.join(".cargo"));
     let folders = folders.chain(std::env::var_os("CARGO_HOME").map(PathBuf::from));
     let mut files = folders.flat_map(|folder| [folder.join("config.toml"), folder.join("config")]);
-    std::env::var_os(RUNNER).is_some_and(|runner| is_ours(&runner.to_string_lossy()))
+    std::env::var_os(RUNNER).is_some_and(|runner| is_own_runner(&runner.to_string_lossy()))
         || files.any(sets_runner)
+}
+
+/// Returns whether a runner has the word `test`, and later `--`. `runner` is a command line, or a
+/// string or an array in TOML's syntax. Its program may have any name, as in `cargo run -- test --`.
+fn is_own_runner(runner: &str) -> bool {
+    let words = runner.split(|c: char| c.is_whitespace() || "\"'[],".contains(c));
+    words.skip_while(|word| *word != "test").any(|word| word == "--")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_own_runner;
+
+    #[test]
+    fn only_whole_words_make_a_runner_ours() {
+        assert!(is_own_runner("tribunal test --"));
+        assert!(is_own_runner(r#""cargo run -- test --seeds 5 --""#));
+        assert!(is_own_runner(r#"["/my tools/tribunal", "test", "--"]"#));
+
+        assert!(!is_own_runner("wasm-bindgen-test-runner --nocapture"));
+        assert!(!is_own_runner("valgrind --suppressions=tests/x.supp --"));
+        assert!(!is_own_runner("sudo -- test"));
+    }
 }
