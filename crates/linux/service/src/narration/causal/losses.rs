@@ -18,7 +18,8 @@ const MAX_LOSSES_PER_REREAD: usize = 2;
 /// The maximum number of lost writes shown besides those of the rereads.
 const MAX_OTHER_LOSSES: usize = 4;
 /// If the other lost writes exceed `MAX_OTHER_LOSSES`, each loss shown for a reread lowers that
-/// limit by this much.
+/// limit by this much. A complete list helps the reader. An arbitrary part of a longer one only
+/// distracts from losses that are known to matter.
 const DISPLACED_PER_LOSS: usize = 2;
 
 /// A restarted program's use of a damaged file. More important ones compare greater.
@@ -66,7 +67,7 @@ impl<'a> Chooser<'a> {
                 && let Some(path) = event.text.get(path)
             {
                 let file_name = path.rsplit('/').next().unwrap_or(path);
-                let is_named = errors.iter().any(|error| error.text.contains(file_name));
+                let is_named = errors.iter().any(|error| mentions(&error.text, file_name));
                 rereads.push(Reread { is_named, line, path });
             }
         }
@@ -77,11 +78,44 @@ impl<'a> Chooser<'a> {
         rereads
     }
 
-    /// Returns whether the lost write at the line `loss` was in the file of a later reread.
+    /// Returns whether the lost write at the line `loss` was in the file of a later reread. A lost
+    /// rename has damaged its target too, which only the event's text names.
     fn has_damaged(&self, loss: usize, reread: &Reread<'_>) -> bool {
         let event = self.event(loss);
-        loss < reread.line
-            && event.node == self.event(reread.line).node
-            && event.text.split([' ', ',']).any(|word| word == reread.path)
+        let Some(Tag::Unsynced { path, .. }) = event.tag() else { return false };
+        let is_own_file = event.text.get(path) == Some(reread.path);
+        let is_target = event.text.split([' ', ',']).any(|word| word == reread.path);
+
+        let is_same_machine = event.node == self.event(reread.line).node;
+        loss < reread.line && is_same_machine && (is_own_file || is_target)
+    }
+}
+
+/// Returns whether a text has a file's name, and not just as a part of a longer one.
+fn mentions(text: &str, name: &str) -> bool {
+    let extends_name = |c: char| c.is_alphanumeric() || "_-".contains(c);
+    text.match_indices(name).any(|(start, _)| {
+        let before = &text[..start];
+        // A dot can end a sentence, or start an extension.
+        let after = &text[start + name.len()..];
+        let after = after.strip_prefix('.').unwrap_or(after);
+        !before.ends_with(extends_name)
+            && !before.ends_with('.')
+            && !after.starts_with(extends_name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::mentions;
+
+    #[test]
+    fn a_file_is_mentioned_only_by_its_whole_name() {
+        assert!(mentions("cannot read data/log: bad checksum", "log"));
+        assert!(mentions("cannot open wal.", "wal"));
+
+        assert!(!mentions("the catalog is corrupt", "log"));
+        assert!(!mentions("lost write to wal.tmp", "wal"));
+        assert!(!mentions("cannot read 000003.log", "log"));
     }
 }
