@@ -168,8 +168,8 @@ pub(crate) fn is_doctest(program: &Path) -> bool {
 /// Returns whether `cargo run` has given its program to the runner.
 ///
 /// A `#[test]` that calls `tribunal test` on its package's binary has the same environment
-/// variables. Only the configuration tells the two apart. Without Tribunal as the runner, the caller
-/// must be such a test. With it, the test itself would be simulated, so the caller is `cargo run`.
+/// variables. Only the configuration tells the two apart. Without Tribunal as the runner, the
+/// caller must be such a test. With it, that test would be simulated, so the caller is `cargo run`.
 pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
     // With cargo's `build-dir`, only a lock file stays beside the programs.
     let marks = [".fingerprint", ".cargo-lock", ".cargo-artifact-lock"];
@@ -198,7 +198,8 @@ fn has_runner(directory: &Path) -> bool {
 }
 
 /// Returns whether a runner has the word `test`, and later `--`. `runner` is a command line, or a
-/// string or an array in TOML's syntax. Its program may have any name, as in `cargo run -- test --`.
+/// string or an array in TOML's syntax. Its program may have any name, as in
+/// `cargo run -- test --`.
 fn is_own_runner(runner: &str) -> bool {
     let words = runner.split(|c: char| c.is_whitespace() || "\"'[],".contains(c));
     words.skip_while(|word| *word != "test").any(|word| word == "--")
