@@ -330,8 +330,8 @@ fn ordinary_test(
     let name = &sig.ident;
     let platform = ignore_if_unsupported(function);
 
-    // Tests with `#[ignore]` or `#[should_panic]` compile with any list of faults, for
-    // compatibility.
+    // For compatibility, a test with the attribute `ignore` or `should_panic` compiles with any
+    // list of faults.
     let mut paths = attrs.iter().map(Attribute::path);
     let is_exempt = paths.any(|path| path.is_ident("ignore") || path.is_ident("should_panic"));
     let check = asked.faults.as_ref().filter(|_| !is_exempt).map(faults::check);
