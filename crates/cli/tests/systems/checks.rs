@@ -96,7 +96,8 @@ fn a_malformed_report_is_named() {
         ("entry invoke read; entry invoke read", ["line 2", "has not completed"]),
         ("entry invoke fetch; entry ok fetch 0", ["line 1", "fetch"]),
         (
-            "(TRIBUNAL_HISTORY=/tmp/h; entry invoke read; entry ok read 0); cat /tmp/h >$TRIBUNAL_HISTORY",
+            "late=/tmp/late.jsonl; (TRIBUNAL_HISTORY=$late; entry invoke read; entry ok read 0); \
+             cat $late >$TRIBUNAL_HISTORY",
             ["line 2", "flush"],
         ),
         ("assert often true true true x", ["client 0", "invalid assertion"]),
