@@ -65,11 +65,16 @@ fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     let text = fs::read_to_string(file).expect("a system");
     let fixed = values(&text, "fixed by")
         .map(|variable| (format!("{name}-fixed"), format!("# exit: 0\n# env: {variable}")));
-    let is_quick = values(&text, "tier").any(|tier| tier == "default");
+    let tier = values(&text, "tier").next();
     let trial = |(name, comments): (String, String)| {
         let file = file.to_owned();
         let trial = Trial::test(name, move || run(&file, &comments));
-        if is_quick { trial } else { ignored(trial, "nightly") }
+        match tier {
+            Some("default") => trial,
+            Some("gate") => ignored(trial, "slow"),
+            None => ignored(trial, "nightly"),
+            Some(other) => panic!("{}: expected the tier default or gate: {other}", trial.name()),
+        }
     };
     fixed.chain([(name.to_owned(), text.clone())]).map(trial).collect()
 }
