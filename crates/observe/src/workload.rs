@@ -46,7 +46,6 @@ pub enum Register {
 }
 
 impl Operation for Register {
-    // With `--initial nil`, a null read means that the register is empty.
     const JUDGE: &'static str = "--model cas-register --initial nil";
 
     fn draw(rng: &mut Rng, fresh: i64) -> Self {

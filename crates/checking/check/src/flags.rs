@@ -46,7 +46,7 @@ pub struct Against {
     /// Check the rule of a workload, such as bank or set
     #[arg(long, value_name = "NAME", value_parser = checker)]
     pub(crate) checker: Option<&'static Judge>,
-    /// The initial value of registers, counters and keys. With nil, reads of nil are checked too
+    /// The initial value of registers, counters and keys
     #[arg(long, value_name = "VALUE", value_parser = initial)]
     pub(crate) initial: Option<Scalar>,
     /// Whether the order of the entries or their times give the order of events

@@ -76,10 +76,8 @@ pub(crate) fn judge(
     let mut ignored = Vec::new();
     match arguments.initial.as_ref().map(|value| initial(judge, value, format, &text)) {
         Some(Some(initial)) => {
-            let initial = initial?;
-            // If nil is the initial value, a read of nil is a real observation.
-            setup.dialect.nil_is_absent |= initial == Scalar::Nil;
-            setup.dialect.initial = initial;
+            setup.dialect.initial = initial?;
+            setup.dialect.has_chosen_initial = true;
         }
         Some(None) => ignored.push("--initial"),
         None => {}

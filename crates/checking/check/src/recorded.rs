@@ -57,20 +57,19 @@ pub(crate) use {counters::bank as check_bank, source::EventOrder, source::Pass, 
 pub struct Dialect {
     /// A register's initial value.
     pub initial: Scalar,
-    /// Whether a read that returns nil means that no value was present. If not, nil means that the
-    /// read's result is unknown.
-    pub nil_is_absent: bool,
+    /// Whether the user has chosen `initial`. Otherwise a model may have a default other than nil.
+    pub has_chosen_initial: bool,
     /// Whether a failed compare-and-set means that the register held a value other than the
     /// expected one. If not, the failure only means that the operation had no effect.
     pub refusal_observes: bool,
 }
 
 impl Dialect {
-    /// Returns Knossos' conventions: registers start as nil, and a read of nil has an unknown
-    /// result. Every format gets the same conventions, so that a run gets the same verdict
-    /// whichever of its files is checked.
+    /// Returns Knossos' conventions: registers start as nil, and a failure has observed nothing.
+    /// Every format gets the same conventions, so that a run gets the same verdict whichever of its
+    /// files is checked.
     pub fn of(_format: Format) -> Self {
-        Self { initial: Scalar::Nil, nil_is_absent: false, refusal_observes: false }
+        Self { initial: Scalar::Nil, has_chosen_initial: false, refusal_observes: false }
     }
 }
 
@@ -130,9 +129,6 @@ pub trait Recording: Sized {
     /// The meaning of a nil result, such as "the empty set", for the report's list of assumptions.
     /// If this string is empty, no such assumption is listed.
     const NIL: &'static str = "";
-
-    /// A hint to append when the report says that nil results were skipped.
-    const NIL_HINT: &'static str = "";
 
     /// Returns whether a two-element value on this line may mean `[key value]`, as in Jepsen's
     /// tests of independent keys. Returns `false` if the workload has only one object, or if the

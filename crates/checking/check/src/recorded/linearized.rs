@@ -174,7 +174,7 @@ fn judge(
     Finding { verdict: report.verdict, method, evidence, limit, vacuous: false, cited, ..finding }
 }
 
-/// Explains a read of a value that never existed: nothing wrote it, or all its writes failed.
+/// Explains a read of a value that never existed: no write of it had begun, or all those failed.
 /// Adds the lines that the explanation names to `cited`.
 fn never_there(
     history: &Asked,
@@ -194,6 +194,12 @@ fn never_there(
         let mut putting = operations.iter().filter(|operation| puts(operation.op)).peekable();
         if putting.peek().is_none() {
             return Some(format!("No operation wrote {seen}"));
+        }
+
+        // A read cannot have seen a write that began after its end.
+        let mut putting = putting.filter(|write| write.invoked < culprit.completed).peekable();
+        if putting.peek().is_none() {
+            return Some(format!("No write of {seen} had begun"));
         }
         let failed = putting.peek().map(|operation| operation.id);
         if !putting.all(|operation| matches!(operation.outcome, Outcome::Fail)) {

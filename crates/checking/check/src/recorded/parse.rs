@@ -91,7 +91,7 @@ pub(super) fn parse_with<Op: Recording>(
         (told, results) = build(lines, keyed, source.pass, &asked, &answer)?;
         Ok(results)
     })?;
-    results.note(&source.assumptions, Op::NIL, Op::NIL_HINT);
+    results.note(&source.assumptions, Op::NIL);
     Ok(Parsed { told, unnamed, doubts: Doubts { queries: results.queries, ..doubts } })
 }
 
@@ -180,10 +180,9 @@ struct Results {
 }
 
 impl Results {
-    /// `nil` and `hint` are the model's [`Recording::NIL`] and [`Recording::NIL_HINT`].
-    fn note(&self, notes: &Assumptions, nil: &str, hint: &str) {
-        self.skipped
-            .note(notes, "result", |some| format!("nil is no observation: skipped {some}{hint}"));
+    /// `nil` is the model's [`Recording::NIL`].
+    fn note(&self, notes: &Assumptions, nil: &str) {
+        self.skipped.note(notes, "result", |some| format!("nil is no observation: skipped {some}"));
         if !nil.is_empty() {
             self.nil.note(notes, "result", |some| format!("nil means {nil}, in {some}"));
         }

@@ -1,51 +1,131 @@
 //! Parses the operations of registers, multi-registers and string key-value stores.
+//!
+//! A read of nil has found its register empty, so "write 1, read nil" is a violation. Knossos skips
+//! such a read, and would pass a register that loses its value.
+//!
+//! A register that starts with another value, such as 0, may not exist until its first write. So a
+//! read of nil is skipped there if it is *early*: it began before any completed operation had shown
+//! that the register was written.
 
-use super::linearized::{open, open_parsed, symbolically};
+use super::linearized::{open_parsed, symbolically};
 use super::parse::{Of, Reading, parse};
 use super::source::{Occurrences, Source};
 use super::unnamed::any_unknown;
 use super::{Dialect, Finding, Recording, Setup, declined, micro_operation};
 use checkers::models::{Access, Accessed, KeyValue, KeyValueOp, KeyValueRet, MultiRegister};
 use checkers::models::{Register, RegisterOp, RegisterRet};
-use history::recorded::{Kind, Misread, Problem, Recorded};
+use history::recorded::{Assumptions, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, History, Outcome, What};
+use history::{Answer, History, Outcome, ParsedHistory, What};
+use std::collections::BTreeMap;
 
-const CHECK_NIL: &str = ", as Knossos does; --initial nil checks reads of nil";
+/// What a completed operation has done with one register.
+struct Use<'a> {
+    /// The object of the operation, and the register within that.
+    register: [&'a Scalar; 2],
+    /// The value that it has read, or `None` for a write.
+    read: Option<&'a Scalar>,
+}
+
+/// A read of nil that is skipped.
+struct EarlyRead {
+    /// The index of its completion among the history's events.
+    event: usize,
+    /// Its position in its transaction.
+    access: usize,
+}
+
+/// Returns the early reads of nil, and notes that they are skipped. `uses` lists what an operation
+/// with a result has done.
+fn early_reads<'a, Op, Ret>(
+    told: &'a ParsedHistory<Of<Op>, Ret>,
+    initial: &Scalar,
+    notes: &Assumptions,
+    uses: impl Fn(&'a Of<Op>, &'a Ret) -> Vec<Use<'a>>,
+) -> Vec<EarlyRead> {
+    if *initial == Scalar::Nil {
+        return Vec::new();
+    }
+
+    // An operation that completes before a read begins was also invoked before it. So this has all
+    // that matters to a read by the time that the loop reaches it.
+    let mut written_at = BTreeMap::new();
+    let mut early = Vec::new();
+    let mut skipped = Occurrences::default();
+    for operation in told.history.operations() {
+        let Outcome::Ok(ret) = operation.outcome else { continue };
+        for (access, Use { register, read }) in uses(operation.op, ret).into_iter().enumerate() {
+            let written = written_at.entry(register).or_insert(usize::MAX);
+            if read == Some(&Scalar::Nil) {
+                if operation.invoked < *written {
+                    early.push(EarlyRead { event: operation.completed, access });
+                    skipped.add(told.lines[operation.completed] as usize);
+                }
+            } else if read != Some(initial) {
+                *written = operation.completed.min(*written);
+            }
+        }
+    }
+
+    skipped.note(notes, "read", |some| format!("nil before the first write: skipped {some}"));
+    early
+}
 
 /// Checks a register with compare-and-set.
 pub(super) fn register(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
-    open(setup, source, Register(setup.dialect.initial.clone()))
+    let notes = source.assumptions.clone();
+    let pass = source.pass;
+    let initial = &setup.dialect.initial;
+    let mut parsed = parse::<RegisterOp<Scalar>>(&setup.dialect, source, Reading::MODEL)?;
+
+    let early = early_reads(&parsed.told, initial, &notes, |of, ret| {
+        let register = [&of.object, &Scalar::Nil];
+        match ret {
+            RegisterRet::Value(value) => vec![Use { register, read: Some(value) }],
+            RegisterRet::Done => vec![Use { register, read: None }],
+            RegisterRet::Refused => Vec::new(),
+        }
+    });
+    for EarlyRead { event, .. } in early {
+        parsed.told.history.events[event].what = What::Info;
+        pass.results.borrow_mut().remove(&(parsed.told.lines[event] as usize));
+    }
+    Ok(open_parsed(setup, Register(initial.clone()), parsed))
 }
 
 /// Checks transactions over several registers.
 pub(super) fn multi_register(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
-    let (notes, pass) = (source.assumptions.clone(), source.pass);
-    let parsed = parse::<Accesses>(&setup.dialect, source, Reading::MODEL)?;
-    let mut skipped = Occurrences::default();
-    for operation in parsed.told.history.operations() {
-        let Outcome::Ok(results) = operation.outcome else { continue };
-        let line = parsed.told.lines[operation.completed] as usize;
-        let mut used = false;
-        for (access, result) in operation.op.op.iter().zip(results) {
-            match (access, result) {
-                (Access::Read(_), None) => skipped.add(line),
-                _ => used = true,
-            }
-        }
-        if !used {
-            pass.results.borrow_mut().remove(&line);
-        }
-    }
-    skipped
-        .note(&notes, "read", |some| format!("nil is no observation: skipped {some}{CHECK_NIL}"));
+    let notes = source.assumptions.clone();
+    let pass = source.pass;
+    let mut parsed = parse::<Accesses>(&setup.dialect, source, Reading::MODEL)?;
     let initial = match &setup.dialect.initial {
-        Scalar::Nil if !setup.dialect.nil_is_absent => {
+        Scalar::Nil if !setup.dialect.has_chosen_initial => {
             notes.note("registers start at 0, as in Knossos; --initial sets another value");
             Scalar::Int(0)
         }
         initial => initial.clone(),
     };
+
+    let early = early_reads(&parsed.told, &initial, &notes, |of, results| {
+        let mut uses = Vec::new();
+        for (Access::Read(key) | Access::Write(key, _), read) in of.op.iter().zip(results) {
+            uses.push(Use { register: [&of.object, key], read: read.as_ref() });
+        }
+        uses
+    });
+    let mut skipped_in = BTreeMap::<usize, usize>::new();
+    for EarlyRead { event, access } in early {
+        let What::Ok(results) = &mut parsed.told.history.events[event].what else { continue };
+        results[access] = None;
+
+        // A transaction that consists only of such reads has no result.
+        let skipped = skipped_in.entry(event).or_default();
+        *skipped += 1;
+        if *skipped == results.len() {
+            pass.results.borrow_mut().remove(&(parsed.told.lines[event] as usize));
+        }
+    }
+
     let model = all(&parsed.told.history, &initial);
     let blank = |access: &Access<_, _>| matches!(access, Access::Write(_, Scalar::Nil));
     if any_unknown(&parsed.told.history, |accesses| accesses.iter().any(blank)).is_some() {
@@ -67,8 +147,6 @@ pub(super) fn key_value(setup: &Setup, source: Source<'_>) -> Result<Finding, Mi
 
 impl Recording for RegisterOp<Scalar> {
     type Ret = RegisterRet<Scalar>;
-
-    const NIL_HINT: &'static str = CHECK_NIL;
 
     fn is_keyed(recorded: &Recorded<'_>) -> bool {
         let Some((_, value)) = recorded.value.pair() else { return false };
@@ -108,7 +186,6 @@ impl Recording for RegisterOp<Scalar> {
             Self::CompareAndSet(old, new) if !is_success(value, old, new) => {
                 return Err(Problem::shape(recorded, "true, false, or the arguments again"));
             }
-            Self::Read if *value == Value::Nil && !dialect.nil_is_absent => Answer::Nothing,
             Self::Read => Answer::Ok(RegisterRet::Value(value.canonical())),
             Self::Write(_) | Self::CompareAndSet(..) => Answer::Ok(RegisterRet::Done),
         })
@@ -198,7 +275,7 @@ impl Recording for Accesses {
 
     fn answer(
         &self,
-        dialect: &Dialect,
+        _: &Dialect,
         recorded: &Recorded<'_>,
         value: &Value<'_>,
     ) -> Result<Answer<Accessed<Scalar>>, Problem> {
@@ -217,8 +294,7 @@ impl Recording for Accesses {
             if !same {
                 return Err(Problem::shape(recorded, expected));
             }
-            let tells = !write && (dialect.nil_is_absent || *value != Value::Nil);
-            Ok(tells.then(|| value.canonical()))
+            Ok((!write).then(|| value.canonical()))
         };
         Ok(Answer::Ok(all.iter().zip(self).map(one).collect::<Result<_, _>>()?))
     }

@@ -23,11 +23,18 @@ fn expect(rows: &[(&[&str], &str, u8, &str)]) {
 fn a_read_of_nil_is_checked_or_counted() {
     let get = "0 invoke put [1 2]; 0 ok put; 0 invoke get [1 nil]; 0 ok get [1 nil]";
     let txn = "0 invoke txn [[:r 1 nil]]; 0 ok txn [[:r 1 nil]]";
-    let skipped = "skipped 2 results (the first on line 4), as Knossos does; --initial nil";
+    let store = "0 invoke txn [[:w 1 0]]; 0 ok txn [[:w 1 0]]";
+    let one = "1 invoke read; 1 ok read 1";
+    let unsure = "0 invoke write 1; 0 info write 1";
     expect(&[
-        (&[WRITE, NIL, NIL], "--model cas-register", 2, skipped),
-        (&[WRITE, NIL], "--model cas-register --initial nil", 1, "Value(nil)"),
+        (&[WRITE, one, NIL], "--model cas-register", 1, "Value(nil)"),
+        (&[unsure, one, NIL], "--model cas-register", 1, "Value(nil)"),
+        (&[NIL, WRITE, one], "--model cas-register", 0, "HOLDS"),
+        (&[WRITE, one, NIL], "--model cas-register --initial 0", 1, "Value(nil)"),
+        (&[unsure, one, NIL], "--model cas-register --initial 0", 1, "Value(nil)"),
+        (&[NIL, WRITE, one], "--model cas-register --initial 0", 0, "skipped 1 read (line 2)"),
         (&[txn], "--model multi-register", 2, "skipped 1 read (line 2)"),
+        (&[store, txn], "--model multi-register", 1, "VIOLATED"),
         (&[ADD, NIL], "--model set", 1, "nil means the empty set"),
         (&[ADD, NIL], "--checker set", 1, "nil means the empty set"),
         (&[ADD, NIL], "--checker set-full", 1, "lost"),
@@ -37,6 +44,17 @@ fn a_read_of_nil_is_checked_or_counted() {
         (&[NIL, NIL], "--checker bank", 2, "no read found an account"),
         (&[get], "--model kv", 1, "the key is absent"),
         (&[NIL, ADD], "--checker set-full", 2, "no element was ever read"),
+    ]);
+}
+
+#[test]
+fn a_write_that_began_after_a_read_is_not_blamed() {
+    let one = "1 invoke read; 1 ok read 1";
+    let failed = "0 invoke write 1; 0 fail write 1";
+    expect(&[
+        (&[one, failed], "--model cas-register", 1, "No write of 1 had begun"),
+        (&[one, WRITE], "--model cas-register", 1, "No write of 1 had begun"),
+        (&[failed, one, WRITE], "--model cas-register", 1, "lines 1..2, which failed"),
     ]);
 }
 

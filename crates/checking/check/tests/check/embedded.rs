@@ -137,7 +137,7 @@ fn operations_count_successes_and_observations() {
     let register = r#"write 1 ok 1; write 2 ok false; write null fail null; write 3 info 3;
         cas [7,8] fail [7,8] "error":"precondition-failed"; cas [7,8] fail [7,8];
         cas [1,1] ok [1,1]; read null ok null; read null ok 1"#;
-    let expected = r#"{"cas": (3, 1), "read": (2, 1), "write": (4, 1)}"#;
+    let expected = r#"{"cas": (3, 1), "read": (2, 2), "write": (4, 1)}"#;
     assert_eq!(counts("--model cas-register", register), expected);
     let queue = r#"dequeue null fail null "error":"empty"; drain null fail null; drain null ok []"#;
     assert_eq!(counts("--checker total-queue", queue), r#"{"dequeue": (1, 1), "drain": (2, 1)}"#);

@@ -42,8 +42,8 @@ fn what_proves_nothing_is_unknown() {
             assert!(matches!(verdict, Verdict::Unknown(_)), "{name}: {verdict}");
         }
     }
-    // The only read is skipped, so nothing observes the write.
-    let writes = "0 invoke write 1; 0 ok write 1; 0 invoke read; 0 ok read nil";
+    // The only read has no result, so nothing observes the write.
+    let writes = "0 invoke write 1; 0 ok write 1; 0 invoke read; 0 info read nil";
     let finding = judge(named(MODELS, "cas-register"), writes).expect("a history");
     assert!(matches!(finding.verdict, Verdict::Unknown(_)) && finding.constrained == 0);
     let failed = "0 invoke write 1; 0 fail write 1; 0 invoke read; 0 fail read nil";
@@ -91,17 +91,14 @@ fn the_dialect_decides_what_nil_and_failures_mean() {
     let line = |rest: &str| format!("INFO  jepsen.util - 0\t{rest}\n");
     let read_nil = line(":invoke\t:read\tnil") + &line(":ok\t:read\tnil");
     let write = line(":invoke\t:write\t4") + &line(":ok\t:write\t4");
-    assert!(
-        matches!(log(&(write.clone() + &read_nil)), Verdict::Unknown(_)),
-        "nil is no observation"
-    );
+    assert!(log(&(write.clone() + &read_nil)).is_violated(), "the value is gone");
     let refused = line(":invoke\t:cas\t[4 2]") + &line(":fail\t:cas\t[4 2]");
     assert_eq!(log(&(write.clone() + &refused)), Verdict::Holds, "nobody knows why it failed");
     let why = refused.trim_end().to_owned() + "\t:precondition-failed\n";
     assert!(log(&(write + &why)).is_violated(), "it found 4");
 
-    let edn = "0 invoke write 4; 0 ok write 4;
-        0 invoke read nil; 0 ok read nil;
+    let edn = "0 invoke read nil; 0 ok read nil;
+        0 invoke write 4; 0 ok write 4;
         0 invoke cas [4 2]; 0 fail cas [4 2];
         0 invoke read nil; 0 ok read 4";
     assert_eq!(judge(register, edn).map(|finding| finding.verdict), Ok(Verdict::Holds));

@@ -116,7 +116,8 @@ pub(crate) fn collect(
         let places = (enter.place, leave.place);
         if leave.completed < enter.invoked {
             let reason = format!("{} was {left} before it was {entered}", name(value));
-            return Err(Some(conflict([places.0, places.1], reason)));
+            // The removal alone is wrong, so the later addition must not be blamed.
+            return Err(Some(conflict([places.1], reason)));
         }
         let leave = (leave.invoked.max(enter.invoked), leave.completed);
         let enter = (enter.invoked, enter.completed.min(leave.1));

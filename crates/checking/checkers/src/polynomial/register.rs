@@ -273,8 +273,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
                     if cluster.block.end.0 < begun.invoked {
                         let name = (self.name)(value);
                         let reason = format!("{name} was read before its write began");
-                        let reader = cluster.block.end.1;
-                        return Err(self.conflict(&[reader, cluster.writer], reason));
+                        // The read alone is wrong, so the later write must not be blamed.
+                        return Err(self.conflict(&[cluster.block.end.1], reason));
                     }
                 }
                 block.join(&cluster.block);
@@ -380,7 +380,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
                 && self.value_of(one.end.1) == self.value_of(seen)
                 && writer != NONE
                 && span(writer).completed < span(seen).invoked
-                && one.end.0 < span(writer).invoked
+                && one.end.0 <= span(writer).invoked
             {
                 let reason = format!(
                     "{} was read after {} had overwritten it",

@@ -129,7 +129,7 @@ fn conflicts_say_what_is_wrong() {
             "1 was read after 2 had overwritten it",
         ),
         (vec![read(0, 1, 7)], vec![0], "7 was read, but no write of it took effect"),
-        (vec![read(0, 1, 7), write(2, 3, 7)], vec![0, 1], "7 was read before its write began"),
+        (vec![read(0, 1, 7), write(2, 3, 7)], vec![0], "7 was read before its write began"),
         (
             vec![swap(0, 1, 0, 1), swap(2, 3, 0, 2)],
             vec![0, 1],
