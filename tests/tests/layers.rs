@@ -83,8 +83,8 @@ fn kernel_is_layered() {
         "trigger",
     ];
     let storage = ["disk", "watch", "file", "space", "aio", "progress", "elf"];
-    let model = "clock descriptor epoll fs labels net pipe program scheduler state timerfd \
-        transcript";
+    let model = "clock descriptor epoll fs labels net pipe program quotas scheduler state \
+        timerfd transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
     assert_layered("linux/kernel", &layers, &[]);
 }

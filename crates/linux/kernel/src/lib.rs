@@ -69,6 +69,7 @@ mod payload;
 mod pipe;
 mod program;
 mod progress;
+mod quotas;
 mod readiness;
 mod resources;
 mod scheduler;

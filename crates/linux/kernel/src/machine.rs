@@ -52,11 +52,22 @@ pub(crate) struct Machine {
     pub(crate) watched: Watched,
     /// The resources of its closure. A program's processes have their own.
     pub(crate) resources: Resources,
+    pub(crate) usage: Usage,
     /// The number of draws for the program in this incarnation. It is not in the map, because an
     /// allocator may call `getrandom`, which therefore must not allocate.
     program_draws: u64,
     /// The number of draws in this incarnation, for the link to each machine.
     link_draws: BTreeMap<Id, u64>,
+}
+
+/// How much all incarnations of a machine have printed and written. See `quotas`.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Usage {
+    pub(crate) lines: u64,
+    /// The bytes of output.
+    pub(crate) output: u64,
+    /// The bytes written to files.
+    pub(crate) writes: u64,
 }
 
 /// The times at which a machine last exchanged data with another, in nanoseconds since the start.
@@ -166,6 +177,7 @@ impl Machine {
             stepped: Stepped::default(),
             watched: Watched::default(),
             resources: Resources::default(),
+            usage: Usage::default(),
             program_draws: 0,
             link_draws: BTreeMap::new(),
         }

@@ -98,6 +98,10 @@ pub(crate) struct Kernel {
     pub(crate) watch: Watch,
     /// The processes that have exited, with their status if it is known.
     pub(crate) exits: VecDeque<(Id, Option<i32>)>,
+    /// The description of the first quota that a machine has exceeded. The simulation then ends.
+    pub(crate) excess: Option<String>,
+    /// The machine of the latest thread to run.
+    pub(crate) last_caller: Id,
     timers: BTreeMap<TimerId, Event>,
     /// The number of timers so far, from which each takes its `order`.
     timers_set: u64,
@@ -155,6 +159,8 @@ impl Kernel {
             triggers: Triggers { effects: long_list(), ..Triggers::default() },
             watch: Watch::default(),
             exits: VecDeque::new(),
+            excess: None,
+            last_caller: Id::TEST,
             timers: BTreeMap::new(),
             timers_set: 0,
             wall_timers: BTreeMap::new(),

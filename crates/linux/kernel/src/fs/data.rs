@@ -90,6 +90,9 @@ impl Kernel {
         if !matches!(write, Write::Data { .. }) {
             self.store_direct_writes(here, inode);
         }
+        if let Write::Data { bytes, .. } = &write {
+            self.charge_write(here, bytes.len());
+        }
         self.record_write(here, inode, &write);
         self.report_use(inode, libc::IN_MODIFY);
         self.apply_write(here, inode, write)

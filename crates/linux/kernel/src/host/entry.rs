@@ -37,8 +37,12 @@ pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usiz
     if is_out_of_time() {
         halt(simulation, Reason::TooSlow);
     }
+    if let Some(excess) = simulation.kernel.excess.take() {
+        halt(simulation, Reason::Refused(excess));
+    }
 
     let thread = current();
+    simulation.kernel.last_caller = simulation.kernel.scheduler.threads[thread].machine;
     simulation.threads[thread].call = Some(number);
     let preemptible = if reads_clock(number) && allocator::is_custom() {
         if let Err(what) = simulation.kernel.begin_allocator_read(thread) {

@@ -1,9 +1,9 @@
 //! Starts a simulation, watches it, and ends it when it cannot go on.
 //!
 //! The simulation runs on a new thread. The calling thread stays outside it as the *watcher*: it
-//! enforces the deadline in real time, and does what a simulated thread cannot, such as taking a
-//! snapshot or starting a process without a seccomp filter. Simulated threads reach it by an
-//! [`Event`].
+//! enforces the deadline in real time and the limit on memory. It also does what a simulated thread
+//! cannot, such as taking a snapshot or starting a process without a seccomp filter. Simulated
+//! threads reach it by an [`Event`].
 
 use super::snapshot::Paused;
 use super::stacks::Threads;
@@ -12,7 +12,8 @@ use super::{call_sites, fibers, interpose, stacks, steps, traps};
 use crate::id::ThreadId;
 use crate::os::child::launcher;
 use crate::os::statics::{self, ImageId};
-use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, allocator, is_out_of_time, raw};
+use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, allocator, footprint, is_out_of_time, raw};
+use crate::quotas::MAX_MEMORY;
 use crate::state::{Config, Kernel};
 use libc::c_void;
 use std::fmt;
@@ -26,6 +27,8 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 const GRACE: Duration = Duration::from_secs(1);
 /// The maximum number of times that [`Config::extends_deadline`] renews the deadline.
 const MAX_RENEWALS: u32 = 15;
+/// The real time between two measurements of the simulation's memory.
+const MEMORY_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The reason why a simulation stopped early. It marks a limit of the simulation, and does not
 /// prove a bug in the code under test.
@@ -144,7 +147,8 @@ pub fn simulate_with_snapshots<T: Send>(
     let thread = unsafe { spawn(&mut main) }?;
 
     let mut deadline = config.deadline;
-    let end = watch(&mut deadline, config.extends_deadline, on_offer)
+    let mut is_out_of_memory = false;
+    let end = watch(&mut deadline, config.extends_deadline, &mut is_out_of_memory, on_offer)
         .map_err(|reason| describe(reason, deadline))
         // SAFETY: the thread is joinable, and nothing else joins it.
         .and_then(|()| unsafe { join(thread, deadline) });
@@ -154,13 +158,18 @@ pub fn simulate_with_snapshots<T: Send>(
     unsafe { statics::load(ImageId::TEST) };
     // A thread that has stopped for good may still hold the lock.
     let simulation = SIMULATION.try_lock().ok().and_then(|mut simulation| simulation.take());
-    let missing_calls = simulation
-        .and_then(|simulation| list_missing_calls(&simulation.kernel.programs.missing.calls));
+    let kernel = simulation.as_ref().map(|simulation| &simulation.kernel);
+    let missing_calls =
+        kernel.and_then(|kernel| list_missing_calls(&kernel.programs.missing.calls));
 
     // A call that is not modeled takes precedence, because whatever has happened since may be its
     // consequence.
     if let Some(halt) = missing_calls {
         return Err(halt);
+    }
+    // The running thread was stopped as at the deadline, so its own reason would mislead.
+    if let Some(kernel) = kernel.filter(|_| is_out_of_memory && end.is_err()) {
+        return Err(Halt { summary: kernel.describe_memory(), stacks: String::new() });
     }
     end?;
     Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
@@ -307,10 +316,12 @@ pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
 /// Waits for the simulation to end. When this returns an error, no simulated thread runs again.
 ///
 /// `deadline` is updated whenever it is extended, so that the caller can name the final one.
+/// `is_out_of_memory` is set if the simulation is stopped because it has exceeded [`MAX_MEMORY`].
 #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
 fn watch(
     deadline: &mut Option<Duration>,
     extends: bool,
+    is_out_of_memory: &mut bool,
     on_offer: &mut dyn FnMut(&mut Paused),
 ) -> Result<(), Reason> {
     let wait = |time| {
@@ -320,20 +331,28 @@ fn watch(
     let mut started = Instant::now();
     let mut period = *deadline;
     let mut renewals = 0;
+    let mut measured = started;
 
     loop {
-        // The wait is cut into intervals, to check whether the running thread spins.
+        if measured.elapsed() >= MEMORY_CHECK_INTERVAL {
+            *is_out_of_memory |= footprint::exceeds(MAX_MEMORY);
+            measured = Instant::now();
+        }
+
+        // The wait is cut into intervals, for that and to check whether the running thread spins.
+        let interval = steps::SPIN_CHECK_INTERVAL.min(MEMORY_CHECK_INTERVAL);
         let left =
             deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(started.elapsed()));
-        let event = wait(left.min(steps::SPIN_CHECK_INTERVAL));
-        if event.is_none() && left > steps::SPIN_CHECK_INTERVAL {
+        let left = if *is_out_of_memory { Duration::ZERO } else { left };
+        let event = wait(left.min(interval));
+        if event.is_none() && left > interval {
             steps::check_for_spinning();
             continue;
         }
 
         // Without an event, the deadline has passed. A simulation that has made progress may get
         // another period.
-        let may_renew = event.is_none() && extends && renewals < MAX_RENEWALS;
+        let may_renew = event.is_none() && extends && renewals < MAX_RENEWALS && !*is_out_of_memory;
         if may_renew && HAS_PROGRESSED.swap(false, Ordering::Relaxed) {
             renewals += 1;
             *deadline = period.map(|period| period.saturating_mul(1 + renewals));

@@ -195,7 +195,11 @@ impl Locked {
 
     /// Runs a program's thread until it gives up the processor.
     fn run_program(mut self, thread: ThreadId) -> Self {
+        self.kernel.last_caller = self.kernel.scheduler.threads[thread].machine;
         while !is_out_of_time() {
+            if let Some(excess) = self.kernel.excess.take() {
+                halt(self, Reason::Refused(excess));
+            }
             let summary = match super::entry::guarded(|| self.kernel.step_program(thread)) {
                 Ok(Ok(keeps_processor)) if keeps_processor => continue,
                 Ok(Ok(_)) => return self,

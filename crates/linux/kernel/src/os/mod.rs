@@ -9,6 +9,7 @@ pub(crate) mod code;
 pub(crate) mod executable;
 pub(crate) mod files;
 pub(crate) mod fingerprint;
+pub(crate) mod footprint;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 pub(crate) mod gate;
 pub(crate) mod hidden;
@@ -28,7 +29,8 @@ pub(crate) mod x86;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether the current simulation's deadline has passed, in real time.
+/// Whether the current simulation's deadline has passed, in real time. It passes early if the
+/// simulation uses too much memory.
 pub(crate) static OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
 
 /// Whether the current simulation has made progress since its deadline was last set.

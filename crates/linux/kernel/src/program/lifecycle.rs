@@ -76,6 +76,7 @@ impl Kernel {
 
         self.programs.add_task(thread, task);
         self.inherit(parent, thread);
+        self.charge_task(machine);
         Ok(thread)
     }
 

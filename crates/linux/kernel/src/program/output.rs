@@ -19,10 +19,19 @@ impl Kernel {
                 return self.print_attached(job, stream, bytes);
             }
             self.programs.jobs.capture(job, stream, bytes);
+            // Such a job has a lower limit of its own.
             if self.programs.jobs.is_quiet(job) {
                 return;
             }
         }
+
+        let machine = self.programs.process(pid).machine;
+        let lines = bytes.iter().filter(|byte| **byte == b'\n').count();
+        self.charge_output(machine, lines, bytes.len());
+        if self.excess.is_some() {
+            return;
+        }
+
         for piece in
             bytes.split_inclusive(|byte| *byte == b'\n').flat_map(|line| line.chunks(MAX_LINE))
         {

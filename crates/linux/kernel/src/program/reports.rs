@@ -58,6 +58,9 @@ impl Kernel {
     pub(crate) fn write_report(&mut self, thread: ThreadId, file: &'static str, bytes: &[u8]) {
         let (pid, machine) = (self.pid_of(thread), self.scheduler.threads[thread].machine);
         let is_program = self.current().is_some();
+        let lines = bytes.iter().filter(|byte| **byte == b'\n').count();
+        self.charge_output(machine, lines, bytes.len());
+
         let reports = &mut self.programs.reports;
         let line = reports.unfinished.entry(pid).or_default().entry(file).or_default();
         line.extend_from_slice(bytes);

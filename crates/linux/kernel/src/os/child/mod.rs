@@ -27,7 +27,7 @@ pub(crate) use stretch::Stretch;
 
 use super::files::MemoryFile;
 use super::memory::{ProcessMemory, RealMemory};
-use super::{is_out_of_time, raw};
+use super::{footprint, is_out_of_time, raw};
 use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::memory::{Addr, Mapping};
 use process::Child;
@@ -353,6 +353,11 @@ impl Thread {
     /// Returns the text of its real process's `/proc/self/maps`.
     pub(crate) fn maps(&self) -> String {
         std::fs::read_to_string(format!("/proc/{}/maps", self.id())).unwrap_or_default()
+    }
+
+    /// Returns the memory that its real process uses, in bytes.
+    pub(crate) fn memory(&self) -> u64 {
+        footprint::proportional(self.id.load(Relaxed))
     }
 
     /// Returns the registers at the thread's last trap. For a new thread, only the last word, the

@@ -1,5 +1,6 @@
 //! A handle to a program's real process.
 
+use crate::os::footprint::{self, NO_PROCESS};
 use crate::os::raw;
 use std::io;
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd};
@@ -16,6 +17,7 @@ pub(super) struct Child(Mutex<(i32, Option<OwnedFd>)>);
 
 impl Child {
     pub(super) fn new(id: i32) -> Self {
+        footprint::replace(NO_PROCESS, id);
         Self(Mutex::new((id, None)))
     }
 
@@ -38,6 +40,7 @@ impl Child {
         if fd < 0 {
             return Err(io::Error::from_raw_os_error(-fd as i32));
         }
+        footprint::replace(self.id(), id);
         // SAFETY: the descriptor has just been opened, and nothing else owns it.
         *self.lock() = (id, Some(unsafe { OwnedFd::from_raw_fd(fd as i32) }));
         Ok(())
@@ -73,6 +76,7 @@ fn poll(pidfd: &OwnedFd, timeout_ms: i32) -> i32 {
 impl Drop for Child {
     fn drop(&mut self) {
         let (id, pidfd) = &*self.lock();
+        footprint::replace(*id, NO_PROCESS);
         let (number, target) = match pidfd {
             Some(pidfd) => (libc::SYS_pidfd_send_signal, pidfd.as_raw_fd()),
             None => (libc::SYS_kill, *id),
