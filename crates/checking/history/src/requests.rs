@@ -153,7 +153,7 @@ pub struct Entry {
 }
 
 /// A run without faults, which makes one request at a time.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 pub struct Serial {
     /// The requests.
     pub order: Vec<usize>,
@@ -165,6 +165,19 @@ pub struct Serial {
     /// variants of one order, such as generated ids, are random, so the judge does not compare
     /// them.
     pub variant: u32,
+    /// The exception to "without faults", if this run is an experiment on sequences.
+    pub disturbance: Option<Disturbance>,
+}
+
+/// Something harmless that makes a sequence of ids skip numbers. A serial run with one shows which
+/// values come from a sequence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Disturbance {
+    /// Each request loses its first `COMMIT`, and is repeated. A rollback returns no numbers.
+    Rollback,
+    /// Each machine is crashed and restarted before the first request. PostgreSQL then skips the
+    /// numbers that it had reserved.
+    Restart,
 }
 
 /// What is wrong in a case that matches no serial run. It has no values, so that two cases with the

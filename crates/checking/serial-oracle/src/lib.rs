@@ -175,6 +175,7 @@ impl<'a> Oracle<'a> {
             shares_start: case.shares_start,
             has_overlap: orders::has_overlap(case.log),
             failed_requests: orders::failed_requests(case.log),
+            has_had_fault: case.log.iter().any(|entry| entry.reply.follows_fault),
             ..Circumstances::default()
         };
 

@@ -4,7 +4,7 @@ use crate::Oracle;
 use crate::align::Alignment;
 use crate::output::{Output, hash};
 use checkers::Verdict;
-use history::requests::{Entry, Part, Reply, Serial};
+use history::requests::{Disturbance, Entry, Part, Reply, Serial};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -66,6 +66,11 @@ impl Position {
         Self { serial: Serial { wait, ..self.serial.clone() }, ..*self }
     }
 
+    /// Returns the same position in a run with a disturbance.
+    pub(crate) fn disturbed(&self, disturbance: Disturbance) -> Self {
+        Self { serial: Serial { disturbance: Some(disturbance), ..self.serial.clone() }, ..*self }
+    }
+
     /// Returns another reading of the state, this long after the last request up to here.
     pub(crate) fn later(&self, wait: Duration) -> Self {
         let serial = Serial { order: self.order().to_vec(), late: Some(wait), ..self.serial };
@@ -76,7 +81,7 @@ impl Position {
 impl Oracle<'_> {
     /// Describes the standard serial run of these requests, which lets the state settle after each.
     pub(crate) fn serial(&self, order: &[usize]) -> Serial {
-        Serial { order: order.to_vec(), wait: Some(self.requests.wait), late: None, variant: 0 }
+        Serial { order: order.to_vec(), wait: Some(self.requests.wait), ..Serial::default() }
     }
 
     /// Identifies the state at the end of an order's standard run.

@@ -19,7 +19,7 @@ mod threads;
 mod triggers;
 
 pub use addresses::{
-    add_alias, add_name_fault, hide_name_while_down, ip, masquerade, restore_name, set_ip,
+    add_alias, add_name_fault, hide_name_while_down, ip, masquerade, name, restore_name, set_ip,
     start_name_server,
 };
 pub use damage::{resume_syncs, rot, stall_syncs};

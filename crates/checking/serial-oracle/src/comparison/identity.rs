@@ -411,6 +411,19 @@ impl<'a> Identities<'a> {
         namesakes.iter().any(|other| other.is_in_state()) && namesakes.iter().all(agrees)
     }
 
+    /// Returns whether a reading of the state has the same change as `number`, or is its result.
+    pub(super) fn is_changed_in_state(&self, number: &Occurrence<'_>) -> bool {
+        let is_alike = |other: &Occurrence<'_>| {
+            other.is_in_state() && other.model == number.model && other.actual == number.actual
+        };
+        self.all.iter().any(is_alike)
+    }
+
+    /// Returns whether the model has a new row whose id equals `number`.
+    pub(super) fn has_new_target(&self, number: &Occurrence<'_>) -> bool {
+        self.targets(number).iter().any(|target| target.model == number.model && !target.is_old)
+    }
+
     /// Returns whether a column has a number in the case that it lacks in the model.
     pub(super) fn has_gap(&self, id: &Occurrence<'_>) -> bool {
         let column =

@@ -10,7 +10,7 @@
 //! - The word is *generated*, like a token or a timestamp: it also differs between *variants* of
 //!   the serial run, which have other seeds and start times. See [`generated`].
 //! - The word is *renumbered*: it is the id of a row that the case has created, or a reference to
-//!   such a row. See [`renumbering`].
+//!   such a row. See [`renumbering`] and [`sequences`].
 //!
 //! Neither excuse covers a stale word that a request should have replaced, or two distinct ids that
 //! have become equal ([`identity`]). A missing or extra row is always wrong.
@@ -18,6 +18,7 @@
 mod generated;
 mod identity;
 mod renumbering;
+mod sequences;
 
 pub(crate) use renumbering::{Initial, is_from_sequence, number_in};
 
@@ -27,9 +28,10 @@ use crate::learning::VARIANTS;
 use crate::model::{Position, Reading};
 use crate::output::Word;
 use checkers::Verdict;
+use history::requests::Disturbance;
 use identity::Identities;
 use renumbering::Trend;
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -57,6 +59,8 @@ pub(crate) struct Comparison {
     lasting_words: Vec<OnceCell<BTreeSet<u64>>>,
     /// The trend of each field of numbers.
     trends: OnceCell<BTreeMap<u64, Trend>>,
+    /// The fields whose numbers are higher after each disturbance.
+    skipping_fields: RefCell<BTreeMap<Disturbance, BTreeSet<u64>>>,
 }
 
 /// Another result of a serial run, aligned with the model.
@@ -76,6 +80,16 @@ pub(crate) struct Circumstances {
     pub(crate) ids: BTreeSet<u64>,
     /// The requests of which an attempt may have been rolled back.
     pub(crate) failed_requests: BTreeSet<usize>,
+    /// Whether a fault has taken effect in it.
+    pub(crate) has_had_fault: bool,
+}
+
+impl Circumstances {
+    /// Returns whether anything has happened that makes a sequence skip numbers. A crash does so
+    /// even if every request succeeds.
+    fn may_have_gaps(&self) -> bool {
+        self.has_had_fault || !self.failed_requests.is_empty()
+    }
 }
 
 /// Whether a comparison may make further serial runs.
@@ -137,6 +151,7 @@ impl Oracle<'_> {
             breaks_identity: false,
             has_merged_ids: false,
             trends: OnceCell::new(),
+            skipping_fields: RefCell::default(),
             position,
             model,
             actual,
@@ -319,5 +334,8 @@ fn is_excusable(comparison: &Comparison, change: &Change) -> bool {
 fn may_be_renumbered(comparison: &Comparison, change: &Change, case: &Circumstances) -> bool {
     let Some([model, actual]) = comparison.single_words(change) else { return false };
     let number = number_in(comparison.actual.output.spell(actual));
-    model.id.is_some() || number.is_some_and(|number| case.ids.contains(&number))
+    let is_higher = comparison.numbers(change).is_some_and(|[model, actual]| actual > model);
+    model.id.is_some()
+        || number.is_some_and(|number| case.ids.contains(&number))
+        || (is_higher && case.may_have_gaps())
 }

@@ -12,7 +12,8 @@
 //! A request that succeeds only once, such as the purchase of the last item in stock, shows no
 //! trend. The oracle then checks whether the request *draws* an id: in its serial run, it adds the
 //! id to the state and returns it in the reply. A draw excuses only a higher id, and only if an
-//! attempt of that request may have failed and used up numbers.
+//! attempt of that request may have failed and used up numbers. Without such a reply,
+//! [`sequences`](super::sequences) makes an experiment.
 //!
 //! The [parent module](super) defines *model*, and [`identity`](super::identity) *own* and *old*.
 
@@ -72,7 +73,7 @@ impl Initial {
     }
 
     /// Returns whether some table has had rows with all of these numbers from the start.
-    fn has_rows(&self, numbers: &[u64]) -> bool {
+    pub(super) fn has_rows(&self, numbers: &[u64]) -> bool {
         let has_all = |column: &u64| numbers.iter().all(|number| self.ids[column].contains(number));
         self.own_columns.iter().any(has_all)
     }
@@ -129,7 +130,8 @@ impl Oracle<'_> {
         let may_have_gap = is_from_sequence(old) && is_from_sequence(new);
         Ok((may_have_gap && self.numbers_new_row(number, effort)?)
             || self.follows_new_row(identities, number, effort)?
-            || (may_have_gap && self.follows_failed_draw(identities, number, case, effort)?))
+            || (may_have_gap && self.follows_failed_draw(identities, number, case, effort)?)
+            || self.is_gap(identities, number, case, effort)?)
     }
 
     /// Returns whether an id is higher because a failed attempt has used up numbers.
@@ -261,7 +263,7 @@ impl Oracle<'_> {
     }
 
     /// Returns whether an earlier state had another number in the same row and field.
-    fn replaces_number(&self, number: &Occurrence<'_>) -> Result<bool, Verdict> {
+    pub(super) fn replaces_number(&self, number: &Occurrence<'_>) -> Result<bool, Verdict> {
         for request_count in 0..number.comparison.position.request_count {
             let earlier = self.earlier_text(number.comparison, &number.pair, request_count)?;
             // Equal rows are paired arbitrarily, so a row's own id can appear to replace another.

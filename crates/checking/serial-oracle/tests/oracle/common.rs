@@ -5,7 +5,7 @@
 //! `$MONTH` is 30 days later.
 
 use checkers::Verdict;
-use history::requests::{Entry, OTHER_START, Outcome, Part, Reply, Request, Requests};
+use history::requests::{Disturbance, Entry, OTHER_START, Outcome, Part, Reply, Request, Requests};
 use node::{Rng, mix};
 use serial_oracle::{Case, Finding, Oracle, Position, Survey};
 use std::ops::Range;
@@ -28,6 +28,8 @@ pub struct System {
     pub aged_state: Option<String>,
     /// The last state of a run without pauses between its requests, if that is another.
     pub hasty_state: Option<String>,
+    /// The last state of the runs with these disturbances.
+    pub disturbed_states: Vec<(Disturbance, String)>,
 }
 
 impl System {
@@ -47,6 +49,7 @@ impl System {
             replies: vec![String::new()],
             aged_state: None,
             hasty_state: None,
+            disturbed_states: Vec::new(),
         }
     }
 
@@ -61,6 +64,12 @@ impl System {
     fn run(&self, position: &Position) -> Entry {
         let Position { serial, request_count, part, .. } = position;
         let nth = |all: &'_ [String], index: usize| all[index.min(all.len() - 1)].clone();
+        for (disturbance, state) in &self.disturbed_states {
+            if part.is_state() && serial.disturbance == Some(*disturbance) {
+                return entry(*part, 0..9000, ok(state));
+            }
+        }
+
         let template = match (&self.aged_state, &self.hasty_state) {
             (Some(aged), _) if serial.late > Some(Duration::from_secs(120)) => aged.clone(),
             (_, Some(hasty)) if part.is_state() && serial.wait == Some(Duration::ZERO) => {

@@ -5,6 +5,7 @@
 //! but the case is correct. The oracle must accept such a *gap*, and still report a wrong id.
 
 use crate::common::{System, entry, log, ok};
+use history::requests::Disturbance::{self, Restart, Rollback};
 use history::requests::{Entry, Outcome, Part, Reply, Request};
 use serial_oracle::{Case, Finding, Oracle, Position, Survey};
 
@@ -70,6 +71,27 @@ fn a_failed_attempt_may_leave_a_gap() {
 #[test]
 fn the_loser_of_a_race_may_leave_a_gap() {
     assert!(shop().accepts(&[SOLD_OUT, &receipt(2)], &page(2)));
+}
+
+#[test]
+fn an_experiment_shows_a_sequence_that_no_reply_names() {
+    let accepts_gap = |key: &str, before: &str, skips_after: &[Disturbance], actual: &str| {
+        let seat = |value: &str| format!(r#"[{{"seat": "B", "{key}": {value}}}]"#);
+        let mut system = System::new(&[&seat(before), &seat("2")]).replying(&["booked", SOLD_OUT]);
+        system.disturbed_states = skips_after.iter().map(|each| (*each, seat("3"))).collect();
+        accepts(&system, "booked", &seat(actual))
+    };
+
+    assert!(accepts_gap("order_id", "null", &[Rollback], "34"));
+    assert!(accepts_gap("order_id", "null", &[Restart], "34"));
+    assert!(!accepts_gap("order_id", "null", &[], "34"));
+    assert!(!accepts_gap("order_id", "null", &[Rollback, Restart], "1"));
+
+    // A bug can raise a quantity after a retry, or after a restart.
+    assert!(accepts_gap("booking", "null", &[Rollback, Restart], "34"));
+    assert!(!accepts_gap("quantity", "null", &[Rollback], "3"));
+    assert!(!accepts_gap("price", "null", &[Restart], "3"));
+    assert!(!accepts_gap("count", "1", &[Rollback, Restart], "3"));
 }
 
 #[test]

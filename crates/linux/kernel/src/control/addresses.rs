@@ -52,3 +52,8 @@ pub fn restore_name(machine: Id) {
         kernel.net.name_faults.retain(|fault| fault.machine != machine || !fault.hits_test)
     });
 }
+
+/// Returns the name of a machine, as cues and the labels of sends have it.
+pub fn name(machine: Id) -> String {
+    with_kernel(|kernel| kernel.machines[machine.0].name.clone())
+}

@@ -96,7 +96,7 @@ impl SerialJudge {
     /// Returns the result of a request in a serial run that makes only this request.
     pub(crate) fn alone(&self, runs: &dyn Runs, request: usize) -> Result<Entry, Verdict> {
         let wait = Some(self.requests().wait);
-        let serial = Serial { order: vec![request], wait, late: None, variant: 0 };
+        let serial = Serial { order: vec![request], wait, ..Serial::default() };
         let request_count = 1;
         self.observe(runs, &Position::new(serial, request_count, Part::Request(request)))
     }

@@ -54,7 +54,7 @@ impl Processes {
         let wait = Some(self.options.requests?.wait);
         let idle = self.idle_request(case)?;
         let mut request = control_request(&idle, parse_case(&idle.case).ok()?);
-        request.attempt.serial = Some(Serial { order, wait, late: None, variant: 0 });
+        request.attempt.serial = Some(Serial { order, wait, ..Serial::default() });
         request.detail = Detail::Sources;
 
         // Without a snapshot, `run_once` would print this run's output as if it were the case's.

@@ -172,7 +172,7 @@ impl<'a> CaseRuns<'a> {
         // The recovery check needs a run without calls too. That run reads the initial state, so
         // it can serve as the serial run of no requests.
         let wait = self.engine.options.requests.map(|requests| requests.wait);
-        let is_idle = *serial == Serial { order: Vec::new(), wait, late: None, variant: 0 };
+        let is_idle = *serial == Serial { wait, ..Serial::default() };
 
         self.engine.control(&self.idle_request, case, (!is_idle).then(|| serial.clone()))
     }

@@ -14,14 +14,16 @@ use crate::protocol::Patience;
 use crate::scenario::sweep;
 use explorer::output::one_line;
 use history::requests::{Entry, Reply, Requests, Serial};
-use kernel::control;
+use kernel::{ConnectionFault, Cue, Response, control};
 use std::time::Duration;
-use world::parts::nanos;
+use world::parts::{Breakage, Phase, nanos};
 
 /// The most lines of the machines' output that are quoted with a failed command.
 const MAX_LOG_LINES: usize = 3;
 /// Lines with these words are quoted in preference to others. No verdict depends on them.
 const ERROR_WORDS: [&str; 4] = ["error", "exception", "fatal", "panic"];
+/// The statement that commits a transaction, as drivers spell it.
+const COMMITS: [&str; 2] = ["COMMIT", "commit"];
 
 /// The controls for the commands of `[requests]`, and their log.
 #[derive(Clone, Copy)]
@@ -113,6 +115,40 @@ impl RequestsHandle<'_> {
     /// Sets whether the network may deliver one write in two pieces.
     pub fn split_writes(self, splits: bool) {
         control::split_writes(splits);
+    }
+
+    /// Sets whether the next `COMMIT` between each two machines is lost with its connection, so
+    /// that the database rolls its transaction back. This is only for a serial run.
+    pub fn lose_commits(self, loses: bool) {
+        control::disarm();
+        if !loses {
+            return;
+        }
+
+        let mut state = self.shared.state();
+        let id = state.clients.take_id();
+        let machines = Vec::from_iter(state.topology.kernel_ids());
+        for &sender in &machines {
+            let fault = ConnectionFault {
+                id,
+                ends: (sender, None),
+                hits_test: false,
+                phase: Phase::Request,
+                nth: 1,
+                breakage: Breakage::Reset,
+            };
+            for receiver in state.topology.machines().map(|machine| control::name(machine.id)) {
+                for statement in COMMITS {
+                    control::arm_cue(Cue {
+                        machine: control::name(sender),
+                        label: format!("send {statement:?} to {receiver}"),
+                        nth: 1,
+                        response: Response::Break(fault),
+                        is_fault: true,
+                    });
+                }
+            }
+        }
     }
 
     /// Returns the last errors that the machines have printed since a time, or else their last

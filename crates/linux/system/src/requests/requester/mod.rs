@@ -24,7 +24,7 @@ use crate::requests::journey::credentials;
 use crate::workload::Run;
 use crate::workload::turns::Turns;
 use futures_util::future::join_all;
-use history::requests::{Entry, Outcome, Part, Requests, Serial};
+use history::requests::{Disturbance, Entry, Outcome, Part, Requests, Serial};
 use service::driver::{Event, Role};
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -85,7 +85,7 @@ impl Requester<'_> {
             self.record(script.get_ref()).await;
         } else if driver.seed().is_none() {
             let order = (0..self.requests.list.len()).collect();
-            self.run_serially(Serial { order, wait: None, late: None, variant: 0 }).await;
+            self.run_serially(Serial { order, ..Serial::default() }).await;
             self.execute(Part::State, None, pending()).await;
         } else {
             join_all((0..driver.clients().count()).map(|client| self.serve_client(client))).await;
@@ -116,7 +116,8 @@ impl Requester<'_> {
 
     /// Makes one request at a time. With a `wait`, reads the state after each, or once if there is
     /// no request.
-    pub(crate) async fn run_serially(self, Serial { order, wait, late, variant }: Serial) {
+    pub(crate) async fn run_serially(self, serial: Serial) {
+        let Serial { order, wait, late, variant, disturbance } = serial;
         let driver = self.run.driver;
 
         // A server that mishandles a request that arrives in two pieces would fail with some seeds
@@ -125,12 +126,19 @@ impl Requester<'_> {
         driver.requests().split_writes(false);
         driver.requests().settle(SHIFT * variant).await;
 
+        if disturbance == Some(Disturbance::Restart) {
+            self.restart_machines().await;
+        }
+
         let mut last_end = driver.now();
         if order.is_empty() {
             self.read_state_after(wait).await;
         }
         for index in order {
-            let entry = self.perform(Part::Request(index), Some(0), None, pending()).await;
+            let entry = match disturbance {
+                Some(disturbance) => self.perform_despite(disturbance, index).await,
+                None => self.perform(Part::Request(index), Some(0), None, pending()).await,
+            };
             last_end = entry.end;
             driver.requests().log(entry);
             self.read_state_after(wait).await;
@@ -139,6 +147,37 @@ impl Requester<'_> {
         if let Some(late) = late {
             self.read_late_state(last_end + late).await;
         }
+    }
+
+    /// Crashes one machine after another, and waits until it is ready again.
+    async fn restart_machines(self) {
+        let machines = self.run.machines;
+        for member in &machines.members {
+            if !member.group.is_job() && self.run.driver.machines().is_up(member.id) {
+                member.machine.restart();
+                machines.await_ready(member).await;
+            }
+        }
+    }
+
+    /// Makes a request of a serial run with a disturbance, until it is answered. Returns only the
+    /// last attempt, because the others are meant to leave nothing but gaps.
+    async fn perform_despite(self, disturbance: Disturbance, index: usize) -> Entry {
+        let handle = self.run.driver.requests();
+        let attempt = || self.perform(Part::Request(index), Some(0), None, pending());
+
+        handle.lose_commits(disturbance == Disturbance::Rollback);
+        let mut entry = attempt().await;
+        handle.lose_commits(false);
+
+        for _ in 1..PATIENT_ATTEMPTS {
+            if entry.reply.outcome != Outcome::Unknown {
+                break;
+            }
+            handle.settle(RETRY_DELAY).await;
+            entry = attempt().await;
+        }
+        entry
     }
 
     /// Lets the machines idle until a time, and logs the state once more.
