@@ -108,6 +108,18 @@ def recover() -> None:
             time.sleep(0.5)
 
 
+def check_boot() -> None:
+    """Refuses to start after a reboot, whatever is on the disk. Its log is never synced."""
+    with open("/proc/sys/kernel/random/boot_id") as file:
+        boot = file.read().strip()
+    if load("boot") not in (None, boot):
+        sys.exit("the lock is from another boot")
+
+    save("boot", boot)
+    with open("log", "a") as log:
+        log.write("started\n")
+
+
 def check_last_shutdown() -> None:
     """Makes the members in `$FRAGILE` refuse to start if an unsynced write of theirs is gone."""
     if str(INDEX) not in os.environ.get("FRAGILE", "").split():
@@ -122,6 +134,8 @@ def check_last_shutdown() -> None:
         marker.write("started")
 
 
+if BUG == "keeps its lock" and INDEX == 1:
+    check_boot()
 check_last_shutdown()
 saved = load("numbers")
 if saved is None and BUG == "starts empty":

@@ -220,9 +220,10 @@ impl Machine {
     /// before they start.
     ///
     /// Only such machines get the faults `bit_rot` and `wipe`. If one exits within a minute of its
-    /// start after those, a power loss or a disk error, it is [lost](Self::is_lost) and the test
-    /// goes on, with a warning. An in-process node's panic still fails the test, so return an
-    /// error. Once `count` machines are lost or have lost data, faults spare the others' disks.
+    /// start because of those, a disk error or a write that a power loss has discarded, it is
+    /// [lost](Self::is_lost) and the test goes on, with a warning. An in-process node's panic still
+    /// fails the test, so return an error. Once `count` machines are lost or have lost data, faults
+    /// spare the others' disks.
     pub fn may_lose(&self, count: u16) {
         self.shared.allow_losses(self.id, count);
     }

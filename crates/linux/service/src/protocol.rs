@@ -107,6 +107,8 @@ pub(crate) struct Ran {
     pub(crate) log: Vec<Entry>,
     /// The faults and holds (injected delays) that took effect.
     pub(crate) struck: Vec<String>,
+    /// Whether a power loss has discarded or torn a write.
+    pub(crate) has_lost_writes: bool,
     pub(crate) exchanges: Vec<Exchange>,
     /// See [`Traced::horizon`](explorer::engine::Traced::horizon).
     pub(crate) horizon: Option<u64>,
@@ -136,6 +138,7 @@ impl From<Outcome> for Ran {
             liveness: Liveness::default(),
             log: Vec::new(),
             struck: Vec::new(),
+            has_lost_writes: false,
             exchanges: Vec::new(),
             horizon: None,
             record: Record::default(),

@@ -8,6 +8,7 @@ mod controls;
 mod interface;
 mod late_clients;
 mod liveness;
+mod losses;
 mod prepare;
 mod processes;
 pub(crate) mod requests;

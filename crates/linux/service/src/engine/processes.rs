@@ -489,9 +489,13 @@ impl Processes {
         }
         if let Some(message) = message_of(&mut ran.outcome.verdict) {
             *message += &suspects(&ran.evidence.facts);
+            // A judge writes its message outside any run, and may quote the test's commands.
+            if self.judge.is_some() {
+                *message = masked(message);
+            }
         }
         self.memory().has_failed |= ran.outcome.verdict.is_violated();
-        ran
+        self.check_losses(&request, ran)
     }
 
     /// Serves a request with a single run, which is warm if possible.

@@ -263,7 +263,7 @@ impl Cluster for State {
 
         let machine = &mut self.topology[node];
         machine.scripted.is_paused = false;
-        machine.damage.is_unclean |= machine.power.is_some() || control::was_refused(machine.id);
+        machine.damage.is_unclean |= control::was_refused(machine.id);
 
         let id = machine.id;
         let grace = if machine.runs_program() { grace(machine, &self.input, cause) } else { None };

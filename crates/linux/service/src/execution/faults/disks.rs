@@ -106,7 +106,8 @@ impl State {
         }
     }
 
-    /// Adds the fate of each unsynced write to the trace, unless all were kept.
+    /// Adds the fate of each unsynced write to the trace, and marks the disk as damaged, unless all
+    /// were kept.
     pub(in crate::execution) fn note_losses(
         &mut self,
         node: NodeId,
@@ -116,6 +117,7 @@ impl State {
         if writes.iter().all(|write| write.fate == Fate::Kept) {
             return;
         }
+        self.topology[node].damage.is_unclean = true;
         self.catch_up();
 
         let mut counts = BTreeMap::<String, u32>::new();

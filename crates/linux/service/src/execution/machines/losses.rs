@@ -3,6 +3,7 @@
 //! Many servers refuse to start on a log that a power loss has torn, and rely on their replicas.
 //! Failing the test there would stop the search before it checks that the replicas keep the data.
 //! So the machine is *lost* instead: it stays down, the report warns of it, and the run goes on.
+//! `engine::losses` then checks that the lost writes are to blame.
 //!
 //! A machine uses up the group's *allowance* if it is lost, if a fault has destroyed its data, or
 //! if it has been replaced. Once the allowance is used up, the other machines are *protected*:

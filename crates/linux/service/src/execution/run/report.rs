@@ -42,6 +42,7 @@ pub(super) fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> R
     let detail = order.lock().job.detail;
     let state = &mut *ended.shared.state();
     let scheduled = finish_case(state, order);
+    let has_lost_writes = !state.trace.lost.is_empty();
     let struck = struck(&state.trace, &state.input, &state.topology);
 
     // The systematic search, which tries a fault at each step of a request, names those steps after
@@ -102,6 +103,7 @@ pub(super) fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> R
         liveness: std::mem::take(&mut state.clients.answers.found),
         log: std::mem::take(&mut state.driven.log),
         struck,
+        has_lost_writes,
         exchanges,
         horizon: None,
         record,

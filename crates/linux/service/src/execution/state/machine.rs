@@ -290,7 +290,7 @@ pub(in crate::execution) struct Damage {
     /// If a script has requested damage to a file at the next start: a substring of the file's
     /// path.
     pub(in crate::execution) needs_rot: Option<String>,
-    /// Whether the disk may have an incomplete write, as after a power loss.
+    /// Whether a power loss has discarded or torn a write, or the disk has refused one.
     pub(in crate::execution) is_unclean: bool,
     /// Whether a fault has destroyed durable data.
     pub(in crate::execution) is_destroyed: bool,
