@@ -39,6 +39,23 @@ fn only_the_merge_judges_the_evidence() {
 }
 
 #[test]
+fn merge_refuses_a_changed_program() {
+    // The first run has no operations, so only the cases read `late.sh`.
+    let project = Project::of_client("[ $TRIBUNAL_OPERATIONS = 0 ] || . ./late.sh", "")
+        .with("late.sh", "checked");
+    for shard in [1, 2] {
+        project.expect(&format!("test --shard {shard}/2 --out {shard}.jsonl"), 0, &[]);
+    }
+
+    let checkout = Project::empty();
+    copy(project.0.path(), checkout.0.path());
+    drop(project);
+    checkout.expect("merge 1.jsonl 2.jsonl", 0, &["HOLDS"]);
+    checkout.edit("late.sh", "checked", "exit 1");
+    checkout.expect("merge 1.jsonl 2.jsonl", 65, &["late.sh has changed since the shards ran"]);
+}
+
+#[test]
 fn two_results_of_one_shard_must_agree() {
     let project = Project::of_client("checked", "");
     project.expect("test --shard 1/1 --out good.jsonl", 0, &[]);

@@ -106,7 +106,7 @@ pub use net::dns::NameFault;
 pub use net::{Abandoned, Answer, Closing, HttpLink};
 pub use os::child::programs_are_supported;
 pub use os::code::Access;
-pub use os::files::{set_project_root, use_host_paths};
+pub use os::files::{project_root, set_project_root, use_host_paths};
 pub use os::fingerprint::host_fingerprint;
 pub use os::hidden::hide_outputs;
 pub use os::lists::long_list;

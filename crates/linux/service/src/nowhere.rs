@@ -40,6 +40,14 @@ pub(crate) fn mask_saved_case(_: &Options, text: &str) -> String {
     text.to_owned()
 }
 
+pub(crate) fn masked(text: &str) -> String {
+    text.to_owned()
+}
+
+pub(crate) fn project_root() -> Option<&'static Path> {
+    None
+}
+
 pub(crate) fn mask_credentials(_: &BTreeSet<String>, _: [&mut String; 1]) {}
 
 pub(crate) async fn sleep(_: Duration) {}

@@ -119,7 +119,7 @@ pub(crate) struct Ran {
     pub(crate) drift: Vec<String>,
     /// The scheduler's decisions, unless the run's process has died.
     pub(crate) scheduled: Option<Scheduled>,
-    /// The host's path of each file that programs have read, unless a snapshot was allowed.
+    /// The host's path of each file that programs have read.
     pub(crate) inputs: BTreeMap<String, String>,
     /// Why the run could not leave a snapshot at its start.
     pub(crate) refusal: Option<String>,

@@ -6,9 +6,10 @@
 
 mod summary;
 
+use crate::engine::inputs::{MIXED_BUILDS, ShardInputs};
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
-use crate::execution::mask_saved_case;
+use crate::execution::{mask_saved_case, masked};
 use crate::narration;
 use crate::report;
 use crate::scenario::solo_cases::OWN_KINDS;
@@ -21,6 +22,7 @@ use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Finding, Progress, Replay,
     Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
 };
+use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -31,6 +33,15 @@ const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
 
 /// The time limit for shrinking when its number of runs is also limited.
 const SHRINK_TIME: Duration = Duration::from_secs(30 * 60);
+
+/// The result of a shard. Earlier releases stored it as a list of the first two fields.
+#[derive(Serialize, Deserialize)]
+struct ShardResult {
+    share: Share,
+    entries: Entries,
+    #[serde(default)]
+    inputs: Option<ShardInputs>,
+}
 
 /// A service on its engine.
 pub struct Trials<'a> {
@@ -205,10 +216,12 @@ impl Subject for Trials<'_> {
         self.service.ledger.start_shard();
         let (share, report) =
             explorer::explore_shard(self.service, &self.resolve(budget), shard, progress);
-        let entries = self.service.ledger.take();
-        let result =
-            serde_json::to_string(&(share, &entries)).map_err(|error| error.to_string())?;
-        self.service.ledger.restore(entries);
+
+        let files = self.on.narrow.engine.as_ref().map(|engine| engine.files_read());
+        let inputs = ShardInputs::new(&self.service.options, &files.unwrap_or_default());
+        let own = ShardResult { share, entries: self.service.ledger.take(), inputs: Some(inputs) };
+        let result = serde_json::to_string(&own).map_err(|error| error.to_string())?;
+        self.service.ledger.restore(own.entries);
         Ok((report, result))
     }
 
@@ -216,12 +229,19 @@ impl Subject for Trials<'_> {
         self.service.ledger.set_patterns(budget);
         let mut shares = Vec::new();
         let mut entries = Entries::new();
+        let mut inputs = Vec::new();
         for text in shards {
-            let read = serde_json::from_str::<(Share, Entries)>(text);
-            let (share, own) = read.map_err(|error| format!("not a shard's result: {error}"))?;
-            shares.push(share);
-            entries.extend(own);
+            let own = serde_json::from_str::<ShardResult>(text);
+            let own = own.map_err(|error| format!("not a shard's result: {error}"))?;
+            shares.push(own.share);
+            entries.extend(own.entries);
+            inputs.extend(own.inputs);
         }
+        if !inputs.is_empty() && inputs.len() < shards.len() {
+            return Err(MIXED_BUILDS.to_owned());
+        }
+        ShardInputs::check(&inputs, &self.service.options)?;
+
         self.service.ledger.restore(entries);
         let report =
             explorer::merge(self.service, &self.resolve(budget), &shares).map_err(|missing| {

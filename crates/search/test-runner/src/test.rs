@@ -279,7 +279,9 @@ fn search(
     };
 
     REPORTING.store(true, Ordering::Relaxed);
-    let explored = explored::run(subject, plan, &STOP).map_err(Error::Unsupported)?;
+    // A merge fails only because of its shards.
+    let refuse = if plan.merged.is_empty() { Error::Unsupported } else { Error::Invalid };
+    let explored = explored::run(subject, plan, &STOP).map_err(refuse)?;
     let summary = subject.summary(&explored.report, explored.exhibit.as_ref());
     let mut searched =
         Conclusion { explored: &explored, settings, budget: &budget, summary }.report()?;

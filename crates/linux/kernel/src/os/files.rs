@@ -36,7 +36,7 @@ pub fn set_project_root(directory: PathBuf) {
 }
 
 /// Returns the directory of [`set_project_root`].
-pub(crate) fn project_root() -> Option<&'static Path> {
+pub fn project_root() -> Option<&'static Path> {
     ROOT.get().map(PathBuf::as_path)
 }
 

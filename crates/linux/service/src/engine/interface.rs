@@ -5,9 +5,9 @@
 //! scheduler chooses the calls and the faults as the run goes, and returns its decisions.
 
 use super::build_id;
+use super::inputs::{self, LINKER_CACHE};
 use super::processes::{self, Processes};
 use crate::evidence::Evidence;
-use crate::execution;
 use crate::job::CUT_SHORT;
 use crate::kinds::{ALL_KINDS, NAME};
 use crate::narration;
@@ -19,27 +19,20 @@ use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Judged, Properties, Purpose, Scheduled, Traced};
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use std::any::Any;
-use std::collections::BTreeMap;
-use std::hash::Hasher as _;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
-use world::{Digest, Fault, Faults, Place};
+use world::{Fault, Faults, Place};
 
 /// The directory in which a system's test caches how many *neighbors* of a saved case, which are
 /// similar cases, have passed.
 const NEIGHBORS: &str = "target/tribunal/nearby";
-/// The dynamic linker's index, which changes whenever any library is installed.
-const LINKER_CACHE: &str = "/etc/ld.so.cache";
 
 /// The most decisions of the scheduler to recover after a case's process has died.
 const MAX_DECISIONS: u32 = 1000;
 /// A limit on the scheduler's decisions that no run reaches.
 const ALL_DECISIONS: u32 = u32::MAX;
-
-/// The bits of a variable's hash that a saved case keeps. So few bits reveal most changes, but do
-/// not identify a secret value.
-const VARIABLE_HASH_BITS: u32 = 16;
 
 impl Ran {
     fn into_pair(self) -> (Outcome, Record) {
@@ -218,32 +211,21 @@ impl Engine for Processes {
 
     /// Returns a hash of everything outside the case that its run depends on, by name.
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
-        let mut inputs = execution::disk_hashes();
-        inputs.extend(self.source.clone());
-
-        let variables = self
-            .options
-            .variables
-            .iter()
-            .map(|(name, value)| (format!("the variable {name}"), value));
-        let hashed = self.options.hashed.iter().map(|(name, value)| ((*name).to_owned(), value));
-        for (name, value) in variables.chain(hashed) {
-            let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into()));
-            inputs.push((name, hash >> (u64::BITS - VARIABLE_HASH_BITS)));
-        }
+        let mut all = inputs::of_disks();
+        all.extend(self.source.clone().map(|(name, hash)| (name, inputs::fingerprint(hash))));
+        all.extend(inputs::of_environment(&self.options));
 
         if self.has_programs.load(Ordering::Relaxed) {
             let paths = self.input_paths(case).into_iter().filter(|(path, _)| path != LINKER_CACHE);
-            inputs.extend(paths.filter_map(|(path, host)| {
-                let mut digest = Digest::default();
-                digest.write(&std::fs::read(host).ok()?);
-                Some((path, digest.value()))
+            all.extend(paths.filter_map(|(path, host)| {
+                Some((path, inputs::of_bytes(&std::fs::read(host).ok()?)))
             }));
         }
+        all
+    }
 
-        let hashes = inputs.into_iter().map(|(name, hash)| (name, format!("{hash:016x}")));
-        let processor = (explorer::repro::PROCESSOR.to_owned(), std::env::consts::ARCH.to_owned());
-        hashes.chain(execution::image_inputs()).chain([processor]).collect()
+    fn files_read(&self) -> BTreeSet<PathBuf> {
+        self.memory().files_read.iter().map(PathBuf::from).collect()
     }
 
     fn export(&self, case: &str, disk: &Disk) -> Result<(), String> {

@@ -5,6 +5,7 @@
 //! `processes` sends runs to the fork servers, and `interface` offers them to `explorer`.
 
 mod controls;
+pub(crate) mod inputs;
 mod interface;
 mod late_clients;
 mod liveness;

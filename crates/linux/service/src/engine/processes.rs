@@ -130,6 +130,8 @@ pub(super) struct Memory {
     records: Vec<RecordedRun>,
     /// The inputs of the latest cold run.
     inputs: Option<Inputs>,
+    /// The host's path of each file that any run's programs have read.
+    pub(super) files_read: BTreeSet<String>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
     /// The run to reuse for the report, if the command runs and shows a single case.
@@ -462,7 +464,8 @@ impl Processes {
                 "the cases ran without snapshots, which is slower: {why}"
             ));
         }
-        let ran = ran.ok()?;
+        let mut ran = ran.ok()?;
+        self.memory().files_read.extend(std::mem::take(&mut ran.inputs).into_values());
         if self.memory().mode != Mode::Verify {
             return Some(ran);
         }
@@ -537,7 +540,13 @@ impl Processes {
         // A run that captures logs is a rerun, so its output has already been shown.
         let is_loud = (request.shown.echo && !request.logs) || request.shown.strace.is_some();
         let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
-        let ran = self.serve(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
+        let mut ran = self.serve(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
+        self.memory().files_read.extend(ran.inputs.values().cloned());
+
+        // Only a case that may be saved or shown needs its own list, and many results are cached.
+        if request.detail != Detail::Sources && ran.outcome.verdict.holds() {
+            ran.inputs.clear();
+        }
 
         let is_as_saved = request.course == Course::Planned && request.attempt.omitted.is_empty();
         if is_as_saved && !ran.inputs.is_empty() {

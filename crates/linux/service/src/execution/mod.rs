@@ -45,15 +45,16 @@ pub(crate) use first_run::declare;
 pub(crate) use images::{export_images, image_inputs, import_images};
 pub use kernel::exit;
 pub(crate) use kernel::{
-    IS_OPTIMIZED, disable_aslr, fork_each, gaps, hide_outputs, snapshot_stall, stepping_gap,
+    IS_OPTIMIZED, disable_aslr, fork_each, gaps, hide_outputs, project_root, snapshot_stall,
+    stepping_gap,
 };
 pub(crate) use machines::disk_transfer::{
     disk_hashes, export_disks, import_disks, join_disks, map_disks, store_disks,
 };
 pub(crate) use machines::jobs::exec_here;
 pub(crate) use run::run;
-pub(crate) use secrets::mask_saved_case;
 pub use secrets::{mask_credentials, mask_signature};
+pub(crate) use secrets::{mask_saved_case, masked};
 pub(crate) use state::{Body, SharedRun};
 pub(crate) use story::logs::capture_logs;
 pub(crate) use tokio::time::sleep;

@@ -86,7 +86,6 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let order = SharedOrder::new(Order::new(job));
     let config = configure(&order.lock().job, &shown);
     let has_sources = config.backtraces;
-    let is_cold = !config.snapshots;
     // Tests run in the folder of their package.
     let package = std::env::current_dir().unwrap_or_default();
 
@@ -110,14 +109,10 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let is_dismantled = |ended: &Ended| {
         ended.shared.state().topology.machines().any(|machine| machine.runtime.is_dismantled)
     };
-    let Some(mut ended) = ended.filter(|ended| simulated.is_ok() || is_dismantled(ended)) else {
+    let Some(ended) = ended.filter(|ended| simulated.is_ok() || is_dismantled(ended)) else {
         return halted(&order, &simulated.expect_err("a simulation that ends has an outcome"));
     };
 
-    let needs_inputs = is_cold && (has_sources || !ended.outcome.verdict.holds());
-    if !needs_inputs {
-        ended.inputs.clear();
-    }
     Ran { refusal, ..report(ended, &order, &package) }
 }
 

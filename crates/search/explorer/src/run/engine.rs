@@ -270,6 +270,12 @@ pub trait Engine: Debug + Send + Sync {
         BTreeMap::new()
     }
 
+    /// Returns the external files that all runs so far have read.
+    #[doc(hidden)]
+    fn files_read(&self) -> std::collections::BTreeSet<std::path::PathBuf> {
+        std::collections::BTreeSet::new()
+    }
+
     /// Runs a case, and copies the files on a machine's disk into a directory. [`Disk`] selects the
     /// machine and the moment.
     #[doc(hidden)]
