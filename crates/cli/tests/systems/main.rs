@@ -47,6 +47,7 @@ mod saved;
 mod secrets;
 mod snapshots;
 mod stops;
+mod strings;
 mod sweep;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};

@@ -121,22 +121,6 @@ fn secrets_are_found_without_compose() {
 }
 
 #[test]
-fn a_token_in_the_query_of_a_workload_is_in_no_output() {
-    let project = Project::new(&format!(
-        "faults = 'none'\nseeds = 1\nshrink = false\n{IDLE}[workload]\n\
-         run = 'echo \"GET /set?token=made-up-42\" >&2; [ $TRIBUNAL_OPERATIONS = 0 ]'"
-    ));
-
-    let ran = project.run("test").exits(1);
-    assert!(ran.out.contains("?token=$QUERY_TOKEN"), "{}", ran.out);
-
-    let saved = ["tests", "target"].into_iter().flat_map(|name| files(&project.path(name)));
-    for text in saved.flat_map(fs::read_to_string).chain([ran.out, ran.err]) {
-        assert!(!text.contains("made-up"), "{text}");
-    }
-}
-
-#[test]
 fn a_compose_secret_from_dotenv_is_expanded() {
     let keys = json!({"secrets": [{"source": "key"}], "environment": {"EXPECTED": "one\ntwo"}});
     let web = service(r#"[ "$(cat /run/secrets/key)" = "$EXPECTED" ] && exec sleep 1d"#, keys);

@@ -127,6 +127,9 @@ impl<'a> Trials<'a> {
 
         let account = self.account(&report, &self.totals());
         report.vacuous.splice(..0, account.into_iter().flat_map(|account| account.problems));
+
+        // A reason may quote the test's own settings.
+        report.vacuous.iter_mut().for_each(|reason| *reason = masked(reason));
         report
     }
 
@@ -285,7 +288,7 @@ impl Subject for Trials<'_> {
     }
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
-        self.summarize(report, failure)
+        summary::masked(self.summarize(report, failure))
     }
 }
 

@@ -106,7 +106,7 @@ impl Test {
     }
 
     fn warn(&self, warning: &str) {
-        test_runner::print(&format!("warning: {}: {warning}", self.name));
+        test_runner::print(&format!("warning: {}: {}", self.name, masked(warning)));
     }
 
     /// Returns the description and the bytes of the prepared disks, if the system has any.
@@ -121,7 +121,7 @@ impl Test {
             test_runner::print(&format!("{name}: preparing, {seconds} s so far"));
         };
         let disks = ticking(PROGRESS_INTERVAL, progress, || prepared::obtain(name, system, limits))
-            .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
+            .map_err(|why| Error::NotStarted(format!("{name}: {}", masked(&why))))?;
 
         for variable in disks.iter().flat_map(|(prepared, _)| &prepared.unvaried) {
             self.warn(&vary::warning(&system.file, variable));
@@ -293,7 +293,8 @@ impl test_runner::Test for Test {
         for warning in warnings::all(system) {
             self.warn(&warning);
         }
-        containers::load(system).map_err(|why| Error::Invalid(format!("{name}: {why}")))?;
+        containers::load(system)
+            .map_err(|why| Error::Invalid(format!("{name}: {}", masked(&why))))?;
 
         // Prepare the disks. `chosen` has the kinds from `--faults`, if that flag was given.
         let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();

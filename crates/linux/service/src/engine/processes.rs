@@ -21,6 +21,7 @@
 use super::Limits;
 use super::requests::judging::Judge;
 use crate::evidence::{CaseResult, Fact, Ledger, suspects};
+use crate::execution::masked;
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};

@@ -7,7 +7,7 @@ use super::Trials;
 use crate::advice;
 use crate::evidence::Fact;
 use crate::evidence::rules::{Campaign, Reason};
-use crate::execution::IS_OPTIMIZED;
+use crate::execution::{self, IS_OPTIMIZED};
 use crate::report;
 use crate::scenario::races::Coverage;
 use crate::scenario::sweep::{Account, Size};
@@ -29,6 +29,26 @@ struct Planned {
     sweep: Option<Size>,
     /// How many of a short test's schedules have run.
     schedules: Option<Coverage>,
+}
+
+/// Returns a summary without secrets. Runs mask their own results, but a summary also quotes the
+/// test's settings, such as an entry of `mask` that has matched nothing.
+pub(super) fn masked(mut summary: Summary) -> Summary {
+    let Summary { gaps, lines, limits, warnings, unmatched, evidence, .. } = &mut summary;
+    for text in [gaps, lines, limits, warnings, unmatched].into_iter().flatten() {
+        *text = execution::masked(text);
+    }
+    evidence.iter_mut().for_each(mask_json);
+    summary
+}
+
+fn mask_json(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = execution::masked(text),
+        Value::Array(items) => items.iter_mut().for_each(mask_json),
+        Value::Object(fields) => fields.values_mut().for_each(mask_json),
+        _ => {}
+    }
 }
 
 impl Trials<'_> {

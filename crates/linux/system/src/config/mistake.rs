@@ -1,5 +1,6 @@
 //! A mistake in a test's file, and where it is.
 
+use super::secrets::mask_error;
 use toml::Spanned;
 
 /// A reason to refuse a file.
@@ -20,14 +21,15 @@ pub(crate) fn general_mistake<U>(message: impl Into<String>) -> Result<U, Mistak
 }
 
 impl Mistake {
-    /// Formats the message for the file with this name and text, and quotes the line.
+    /// Formats the message for the file with this name and text, and quotes the line. Secrets are
+    /// masked in both.
     pub(super) fn describe(&self, name: &str, text: &str) -> String {
         const MAX_QUOTED: usize = 200;
 
-        let message = &self.message;
+        let message = mask_error(text, &self.message);
         let Some(offset) = self.offset else { return format!("{name}: {message}") };
         let index = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-        let line = text.lines().nth(index).unwrap_or_default();
+        let line = mask_error(text, text.lines().nth(index).unwrap_or_default());
         format!("{name}:{}: {message}\n    │ {line:.MAX_QUOTED$}", index + 1)
     }
 }

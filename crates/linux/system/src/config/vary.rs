@@ -10,7 +10,7 @@ use service::driver::Driver;
 /// The values of one variable. The first is the usual one.
 #[derive(Deserialize)]
 #[serde(try_from = "toml::Value")]
-pub(crate) struct Values(Vec<String>);
+pub(crate) struct Values(pub(super) Vec<String>);
 
 impl TryFrom<toml::Value> for Values {
     type Error = &'static str;

@@ -7,6 +7,7 @@
 
 use super::{Driver, generated};
 use crate::execution::machines::setup::PREPARED;
+use crate::execution::secrets::SECRETS;
 use crate::execution::state::SharedRun;
 use crate::lifecycle::STOP_GRACE;
 use crate::scenario::vary::Varied;
@@ -34,7 +35,10 @@ impl Driver {
 impl PreparationHandle<'_> {
     /// Declares a setting with at least one value, and returns the index of this run's value.
     pub fn vary(self, name: &str, values: &[String]) -> usize {
-        self.shared.vary(Varied { name: name.to_owned(), values: values.to_vec() })
+        // Cases store the values, and reports show them.
+        let mut values = values.to_vec();
+        values.iter_mut().for_each(|value| SECRETS.mask_distinctly(value));
+        self.shared.vary(Varied { name: name.to_owned(), values })
     }
 
     /// Returns whether this run only prepares the disks.

@@ -31,7 +31,7 @@ pub(crate) fn mask_saved_case(options: &Options, text: &str) -> String {
     if file == original { text.to_owned() } else { file.to_string() }
 }
 
-/// Masks the label of each anchor in a part of a case.
+/// Masks the label of each anchor in a part of a case, and the varied settings.
 fn mask_anchors(secrets: &Secrets, part: &mut Value) {
     match part {
         Value::Array(items) => items.iter_mut().for_each(|item| mask_anchors(secrets, item)),
@@ -39,6 +39,7 @@ fn mask_anchors(secrets: &Secrets, part: &mut Value) {
             for (key, value) in table {
                 match key.as_str() {
                     "does" => mask_label(secrets, value),
+                    "vary" => mask_settings(secrets, value),
                     // An operation is the user's input, and has to stay as it is.
                     "op" => {}
                     _ => mask_anchors(secrets, value),
@@ -46,6 +47,15 @@ fn mask_anchors(secrets: &Secrets, part: &mut Value) {
             }
         }
         _ => {}
+    }
+}
+
+/// Masks the values of varied settings, as a run does when it declares them.
+fn mask_settings(secrets: &Secrets, settings: &mut Value) {
+    for (_, value) in settings.as_table_mut().into_iter().flatten() {
+        if let Value::String(text) = value {
+            secrets.mask_distinctly(text);
+        }
     }
 }
 

@@ -11,22 +11,32 @@
 //! | a URL has a password | `DB=postgres://app:hunter22@db` | `hunter22` |
 //! | an option's name suggests a secret | `DB=host=db password=hunter22` | `hunter22` |
 //!
-//! [`search`] applies them to a test's whole configuration.
+//! [`search`] applies them to a test's whole configuration, and [`strings`] has the rules for a
+//! command or any other string.
 //!
 //! Variables and secrets are `(name, value)` pairs, as in `std::env::vars`.
 
 mod connections;
 mod sources;
+mod strings;
 
+use crate::shell;
 use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use std::path::Path;
-use wire::names::suggests_secret;
+use wire::names::{is_credential, suggests_secret};
 
-pub(crate) use sources::{of_environment, search};
+pub(crate) use sources::{mask_error, of_environment, search};
 
 /// The length of the shortest value that `service` masks. Shorter ones also occur by chance.
 const MIN_MASKED_LEN: usize = 6;
+/// The length of the longest word or number that may be an ordinary value.
+const MAX_ORDINARY_LEN: usize = 11;
+/// The length from which a mix of letters and digits looks like a generated token.
+const MIN_TOKEN_LEN: usize = 20;
+/// Endings of names that describe a secret, as in `TOKEN_URL` and `KEY_PREFIX`.
+const SETTING_ENDS: [&str; 7] =
+    ["_URL", "_URI", "_ENDPOINT", "_PREFIX", "_HEADER", "_TTL", "_TIMEOUT"];
 
 /// Returns the text of a file, which is empty if the file cannot be read.
 pub(crate) fn text_of(path: &Path) -> String {
@@ -130,6 +140,27 @@ pub(crate) fn of_variable(name: &str, value: &str) -> Vec<(String, String)> {
 
     found.dedup();
     found.into_iter().map(|secret| (name.to_owned(), secret)).collect()
+}
+
+/// Returns whether a word looks generated: long, with both letters and digits.
+fn is_token(word: &str) -> bool {
+    word.len() >= MIN_TOKEN_LEN
+        && word.contains(char::is_numeric)
+        && word.contains(char::is_alphabetic)
+}
+
+/// Returns whether a value looks like an ordinary word, such as `postgres`.
+fn is_word(value: &str) -> bool {
+    value.len() <= MAX_ORDINARY_LEN && value.chars().all(|c| c.is_ascii_alphabetic() || c == '_')
+}
+
+/// Returns whether a variable is ordinary despite its name, as `MAX_TOKENS=100000` is.
+fn is_setting(name: &str, value: &str) -> bool {
+    let is_number = value.len() <= MAX_ORDINARY_LEN && value.parse::<f64>().is_ok();
+
+    (is_number && !is_credential(name))
+        || SETTING_ENDS.iter().any(|end| name.to_uppercase().replace('-', "_").ends_with(end))
+        || Path::new(value).starts_with(shell::project())
 }
 
 #[test]
