@@ -160,6 +160,7 @@
 //! | `wall_offset`, `wall_drift`, `wall_jump` | a wall clock is off, drifts or jumps |
 //! | `rate` | a monotonic clock runs fast or slow |
 //! | `client_crash` | a client crashes during a call, whose outcome stays unknown |
+//! | `error_reply` | a node's HTTP request to a node of another group gets 429 or a 5xx, before or after it has taken effect |
 //! | `reset` | one connection is reset or closed, also between the connect and the request |
 //! | `retry`, `duplicate_request` | a client sends a request again. These are defaults only with [`Trial::requests`] |
 //!
@@ -168,7 +169,7 @@
 //! | kind | effect |
 //! |---|---|
 //! | `half_open` | one connection goes silent for good |
-//! | `error_reply` | an HTTP request gets 429 or a 5xx, before or after it has taken effect |
+//! | `error_reply` | the same errors, also for clients and within a group |
 //! | `dns`, `new_address` | lookups of a machine's name are slow or fail, or it restarts at another address |
 //! | `early_crash` | a machine is killed during its first start |
 //! | `reboot` | a machine loses power, and its monotonic clock restarts from 0 |

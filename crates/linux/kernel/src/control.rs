@@ -46,7 +46,8 @@ pub use programs::{
 };
 pub use reports::{acknowledge, add_feed, add_report_file, answer, take_report, tap};
 pub use sockets::{
-    abandoned_connections, answers, connection_count, http_links, shrink_buffers, traffic,
+    abandoned_connections, answers, connection_count, http_links, set_dependencies, shrink_buffers,
+    traffic,
 };
 pub use threads::{
     Preempted, clear_schedule, has_deadlocked, is_idle, preemptions, set_schedule, survey,

@@ -73,6 +73,7 @@ pub(crate) fn pick<T: Copy>(rng: &mut node::Rng, all: &[T]) -> T {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use world::parts::{DEPENDENCY_ERRORS, lists_error_reply};
 
     #[test]
     fn kinds_are_named_or_refused() {
@@ -80,13 +81,29 @@ mod tests {
         assert_eq!(kinds("crash, pause"), Ok(two));
         assert_eq!(kinds("none"), Ok(Faults::NONE));
         assert_eq!(kinds(""), kinds("default"));
-        let all = KINDS.with(FaultKind::SmallBuffers).with(FaultKind::Reset);
+        let all = KINDS.with(FaultKind::SmallBuffers).with(FaultKind::Reset).and(DEPENDENCY_ERRORS);
         assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(all));
         assert_eq!(kinds("dns,reset").map(|kinds| kinds.list(",")).as_deref(), Ok("reset,dns"));
         let refused = kinds("crash,reorder").expect_err("TCP keeps its order");
         assert!(refused.contains("\"reorder\" is not available"), "{refused}");
         assert!(refused.ends_with("replace, error_reply"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
+    }
+
+    #[test]
+    fn only_its_name_extends_error_reply_to_all_calls() {
+        let parse = |list: &str| kinds(list).expect(list);
+        assert!(parse("default").has(FaultKind::ErrorReply));
+        assert!(!lists_error_reply(parse("default,-crash")));
+        assert!(lists_error_reply(parse("default,error_reply")));
+        assert!(!parse("default,-error_reply").has(FaultKind::ErrorReply));
+
+        // A rerun's command line and a worker's job must get the same set.
+        for set in ["default", "default,error_reply"].map(parse) {
+            assert_eq!(parse(&set.list(",")), set);
+            let json = serde_json::to_string(&set).expect("a list of names");
+            assert_eq!(serde_json::from_str::<Faults>(&json).ok(), Some(set));
+        }
     }
 
     #[test]

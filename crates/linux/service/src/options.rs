@@ -202,6 +202,8 @@ impl Options {
     /// cannot receive its answer.
     pub(crate) fn available_kinds(&self) -> Faults {
         let kinds = parse_kinds(self.available_during, SERVICE_DEFAULT).unwrap_or_default();
+        // A fault that has struck counts as its whole kind, also if only a part is a default.
+        let kinds = kinds.iter().fold(Faults::NONE, Faults::with);
         kinds.without(Faults::of(&[FaultKind::ClientCrash]))
     }
 

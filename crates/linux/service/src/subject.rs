@@ -7,6 +7,7 @@
 mod summary;
 
 use crate::engine::inputs::{MIXED_BUILDS, ShardInputs};
+use crate::evidence::error_replies::applicable_kinds;
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::{mask_saved_case, masked};
@@ -78,7 +79,7 @@ impl<'a> Trials<'a> {
             report,
             totals,
             options: *options,
-            kinds: *faults,
+            kinds: applicable_kinds(*faults, totals),
             reach,
             has_replicas,
             varied: self.service.varied.clone(),
@@ -92,7 +93,10 @@ impl<'a> Trials<'a> {
         let totals = &self.totals();
 
         // `explorer` does not count the faults that only services have, so count them here.
-        for kind in Faults::SERVICE.iter().filter(|kind| totals.has(&Fact::Drawn(*kind))) {
+        let inapplicable =
+            self.service.faults.without(applicable_kinds(self.service.faults, totals));
+        let kinds = Faults::SERVICE.iter().filter(|kind| !inapplicable.has(*kind));
+        for kind in kinds.filter(|kind| totals.has(&Fact::Drawn(*kind))) {
             let tally = report.faults.entry(kind.name()).or_default();
             tally.drawn = totals.cases(&Fact::Drawn(kind));
             tally.effective = totals.cases(&Fact::Hit(kind));

@@ -24,6 +24,7 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use toml::Spanned;
+use world::parts::lists_error_reply;
 use world::{FaultKind, Faults};
 
 /// The interval at which a starting machine is polled.
@@ -442,7 +443,15 @@ impl<'a> Member<'a> {
             _ if self.group.is_job() && file.prepare => Faults::NONE,
             Some(own) => own,
             None if self.group.is_job() => Faults::NONE,
-            None if !self.commands.is_empty() => usual.only(NETWORK),
+            None if !self.commands.is_empty() => {
+                // A template's commands are clients, whose calls get errors only on request.
+                let kinds = usual.only(NETWORK);
+                if lists_error_reply(file.default_faults()) {
+                    kinds
+                } else {
+                    kinds.without(Faults::NONE.with(FaultKind::ErrorReply))
+                }
+            }
             None if self.group.managed.is_stock => {
                 driver.faults().shelter(self.id);
                 usual.without(HARSH)

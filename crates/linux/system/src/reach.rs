@@ -14,7 +14,7 @@ use crate::config::{Group, System};
 use crate::machines::HARSH;
 use service::scenario::SHARED_KINDS;
 use service::{DESTRUCTIVE, Service};
-use world::parts::fault_words;
+use world::parts::{DEPENDENCY_ERRORS, fault_words, lists_error_reply};
 use world::{FaultKind, Faults};
 
 /// The kinds of faults that hit a disk.
@@ -35,7 +35,7 @@ pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<St
     // instead of machines. Upgrades, replacements and losses of data apply only where the file
     // declares them, as with `upgrade` or `may_lose`.
     let declared = DESTRUCTIVE.with(FaultKind::Upgrade).with(FaultKind::Replace);
-    let listed = listed.without(SHARED_KINDS.and(declared));
+    let listed = without_default_errors(listed).without(SHARED_KINDS.and(declared));
 
     let mut gaps = Vec::new();
     for group in system.groups() {
@@ -79,6 +79,12 @@ pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<St
     gaps
 }
 
+/// Removes a default `error_reply`, which concerns only the machines that call a dependency. To
+/// name it in a machine's list would extend it to all calls.
+fn without_default_errors(kinds: Faults) -> Faults {
+    if lists_error_reply(kinds) { kinds } else { kinds.without(DEPENDENCY_ERRORS) }
+}
+
 /// Says who shares a volume, and how to leave one writer. `writers` has a service's name once for
 /// each of its replicas.
 fn sharing(writers: &[String]) -> String {
@@ -103,7 +109,7 @@ fn sharing(writers: &[String]) -> String {
 /// Describes the listed kinds that a group does not get, if that is a gap.
 fn of_machine(group: Group<'_>, listed: Faults, service: &Service) -> Option<String> {
     let name = group.name();
-    let reached = service.faults_on(group.host());
+    let reached = without_default_errors(service.faults_on(group.host()));
     let missing = listed.without(reached);
     if missing.is_empty() {
         return None;

@@ -30,7 +30,9 @@ pub mod parts {
     pub use crate::fault::describe;
     pub use crate::fault::kind::Sides;
     pub use crate::fault::service::{Breakage, ErrorStatus, LookupFault, Phase};
-    pub use crate::fault::set::{ListError, fault_word, fault_words, parse_kinds};
+    pub use crate::fault::set::{
+        DEPENDENCY_ERRORS, ListError, fault_word, fault_words, lists_error_reply, parse_kinds,
+    };
     pub use crate::fault::stepping::{Instruction, Stepping};
     pub use crate::fault::syscall::{DiskModel, IoError, Lost, Syscall};
     pub use crate::fault::table::{

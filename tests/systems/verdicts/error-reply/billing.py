@@ -45,6 +45,8 @@ def buy() -> Reply:
         is_closed = type(answer) is ConnectionError
         if BUG == "gives up silently" and answer == 503 and attempts == 5:
             break
+        if BUG == "gives up late" and answer == 503 and attempts == 30:
+            break
         if BUG == "drops after 429" and answer == 429:
             break
         if BUG == "trusts 503" and answer == 503 or BUG == "trusts a close" and is_closed:

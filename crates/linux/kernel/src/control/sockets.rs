@@ -27,6 +27,12 @@ pub fn abandoned_connections(limit: usize) -> Vec<Abandoned> {
     with_kernel(|kernel| kernel.abandoned_connections(limit))
 }
 
+/// Declares the machines that are a machine's dependencies. Some HTTP errors hit only its calls to
+/// those.
+pub fn set_dependencies(machine: Id, dependencies: Vec<Id>) {
+    with_kernel(|kernel| kernel.set_dependencies(machine, dependencies));
+}
+
 /// Returns the pairs of machines whose connections have carried HTTP or TLS.
 pub fn http_links() -> Vec<HttpLink> {
     with_kernel(|kernel| kernel.http_links())

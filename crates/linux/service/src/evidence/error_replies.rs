@@ -2,12 +2,14 @@
 //!
 //! That fault forges an answer such as 503 to a request. It cannot do so inside TLS or another
 //! protocol. So if a test lists the fault but has no plain HTTP/1 connection, its verdict is
-//! unknown. If a test has such connections but does not list the fault, the report suggests it.
+//! unknown. A test that has the fault only by default is not expected to use HTTP.
 
-use super::Fact;
 use super::rules::{Campaign, Reason};
+use super::{Fact, Totals};
+use crate::scenario::faults::is_dependency;
 use serde::{Deserialize, Serialize};
-use world::FaultKind;
+use world::parts::{DEPENDENCY_ERRORS, lists_error_reply};
+use world::{FaultKind, Faults};
 
 /// The connections from one group of machines to another that use one protocol.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -21,6 +23,11 @@ pub struct HttpLink {
 }
 
 impl HttpLink {
+    fn is_to_dependency(&self) -> bool {
+        let ends = self.caller.as_ref().zip(self.server.as_ref());
+        ends.is_some_and(|(caller, server)| is_dependency(caller, server))
+    }
+
     fn ends(&self) -> String {
         let [caller, server] =
             [&self.caller, &self.server].map(|group| group.as_deref().unwrap_or("the clients"));
@@ -28,25 +35,35 @@ impl HttpLink {
     }
 }
 
+fn http_links(totals: &Totals) -> impl Iterator<Item = &HttpLink> {
+    totals.facts.keys().filter_map(|fact| match fact {
+        Fact::Http(link) => Some(link),
+        _ => None,
+    })
+}
+
+/// Returns a test's kinds of faults, without a default `error_reply` that has no call to answer.
+/// The test has not asked for that fault, so its report does not miss it.
+pub(crate) fn applicable_kinds(kinds: Faults, totals: &Totals) -> Faults {
+    let is_answerable = |link: &HttpLink| link.is_to_dependency() && link.obstacle.is_none();
+    if lists_error_reply(kinds) || http_links(totals).any(is_answerable) {
+        kinds
+    } else {
+        kinds.without(DEPENDENCY_ERRORS)
+    }
+}
+
 impl Campaign<'_> {
-    fn http_links(&self) -> impl Iterator<Item = &HttpLink> {
-        self.totals.facts.keys().filter_map(|fact| match fact {
-            Fact::Http(link) => Some(link),
-            _ => None,
-        })
-    }
-
-    fn lists_error_replies(&self) -> bool {
-        self.kinds.has(FaultKind::ErrorReply)
-    }
-
     /// Returns a reason for an unknown verdict if the test lists `error_reply`, and no connection
     /// speaks plain HTTP/1.
     pub(super) fn nothing_to_answer(&self) -> Option<Reason> {
         let kind = FaultKind::ErrorReply;
-        let has_http1 = self.http_links().any(|link| link.obstacle.is_none());
+        let has_http1 = http_links(self.totals).any(|link| link.obstacle.is_none());
         let has_ended_cases = self.report.cases > self.report.unknown;
-        if !self.lists_error_replies() || has_http1 || !has_ended_cases || self.allows(kind.name())
+        if !lists_error_reply(self.kinds)
+            || has_http1
+            || !has_ended_cases
+            || self.allows(kind.name())
         {
             return None;
         }
@@ -59,7 +76,7 @@ impl Campaign<'_> {
 
     /// Names the connections that the fault cannot reach, if the test lists it.
     pub(crate) fn unanswerable_links(&self) -> Vec<String> {
-        if !self.lists_error_replies() {
+        if !lists_error_reply(self.kinds) {
             return Vec::new();
         }
 
@@ -68,30 +85,6 @@ impl Campaign<'_> {
             let ends = link.ends();
             Some(format!("connections {ends} get no error_reply, because they use {obstacle}"))
         };
-        self.http_links().filter_map(describe).collect()
-    }
-
-    /// Suggests the fault, if code under test has called something over HTTP/1.
-    pub(crate) fn untested_error_replies(&self) -> Option<String> {
-        // A client program may be testing a client library, whose error handling matters. Any other
-        // client only stands in for the system's users.
-        let tests_clients = self.options.client_kind.is_program()
-            && self.options.requests.is_none()
-            && self.options.servers.is_none();
-        let is_tested = |link: &&HttpLink| match &link.caller {
-            // Skip the links within one group: a cluster's members often use HTTP only to open
-            // streams of their own protocol.
-            Some(_) => link.caller != link.server,
-            None => tests_clients,
-        };
-
-        let links = self.http_links().filter(|link| link.obstacle.is_none()).filter(is_tested);
-        let ends = Vec::from_iter(links.map(HttpLink::ends));
-        (!ends.is_empty() && !self.lists_error_replies()).then(|| {
-            format!(
-                "errors such as 503 for the HTTP calls {}: add `error_reply` to `faults`",
-                ends.join(", ")
-            )
-        })
+        http_links(self.totals).filter_map(describe).collect()
     }
 }

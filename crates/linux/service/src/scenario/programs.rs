@@ -26,7 +26,7 @@ pub const OPERATION: &str = "another operation";
 /// A system gets no long outage unless it can idle for three times this long.
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
 /// The maximum length of a long outage.
-const MAX_OUTAGE: Duration = Duration::from_secs(150);
+pub(super) const MAX_OUTAGE: Duration = Duration::from_secs(150);
 
 /// If no machine has restarted, the recovery phase watches the system for at most the time that it
 /// can idle at an acceptable cost, divided by this.

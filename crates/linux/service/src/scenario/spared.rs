@@ -61,7 +61,7 @@ impl Service {
         let group = self.groups.iter().find(|group| group.name == name);
         let allowed =
             self.faults.iter().filter(|kind| group.is_none_or(|group| group.allows(*kind)));
-        allowed.fold(Faults::NONE, Faults::with)
+        allowed.fold(Faults::NONE, Faults::with).only(self.faults)
     }
 }
 

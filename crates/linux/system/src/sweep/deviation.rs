@@ -42,7 +42,7 @@ const MARGIN: Duration = Duration::from_secs(1);
 /// The most cases that start the same two requests together. Each may miss a narrow race.
 pub(crate) const ATTEMPTS_TOGETHER: usize = 8;
 /// The `repeats` of an error that replaces only one message.
-const NO_REPEATS: u8 = 0;
+const NO_REPEATS: u16 = 0;
 /// The swept call is client 0's. Its rival has a client of its own, so that it can overtake.
 const RIVAL_CLIENT: u16 = 1;
 /// How long after the start of a hold the rival starts.
@@ -386,12 +386,23 @@ impl Builder<'_> {
     }
 
     /// Replaces an HTTP message by an error. The run postpones the heal during its `repeats`.
-    fn answer(&mut self, status: ErrorStatus, repeats: u8) -> Option<Duration> {
+    fn answer(&mut self, status: ErrorStatus, repeats: u16) -> Option<Duration> {
         if !self.step.is_answerable() {
             return None;
         }
 
-        self.break_connection(Breakage::Answer { status, repeats }, Duration::ZERO)
+        let sender = self.step.effect.node;
+        let receiver = self.step.peer()?;
+        let ends = if self.step.is_reply() { [receiver, sender] } else { [sender, receiver] };
+        let machine = |node: NodeId| self.case.nodes.get(node.index());
+        let [caller, server] = ends.map(machine);
+
+        let may_answer = |node: &NodeId| {
+            machine(*node).is_some_and(|own| self.service.may_answer(own, caller, server))
+        };
+        let node = [sender, receiver].into_iter().find(may_answer)?;
+        let breakage = self.service.error_reply(machine(node)?, status, repeats);
+        Some(self.break_on(node, breakage, Duration::ZERO))
     }
 
     /// Resets a connection after a reply, if the caller waits before it uses the connection again.
@@ -417,12 +428,17 @@ impl Builder<'_> {
     /// itself is lost.
     fn break_connection(&mut self, breakage: Breakage, delay: Duration) -> Option<Duration> {
         let node = self.step.peer().and(self.end_that_allows(breakage.kind()))?;
+        Some(self.break_on(node, breakage, delay))
+    }
+
+    /// Like [`Self::break_connection`], with a fault on this end of the connection.
+    fn break_on(&mut self, node: NodeId, breakage: Breakage, delay: Duration) -> Duration {
         let phase = if self.step.is_reply() { Phase::Reply { bytes: 0 } } else { Phase::Request };
 
         let kind = Kind::Break { node, phase, nth: 1, breakage };
         self.case.faults.push(Fault { id: 0, place: Place::At(self.step_time()), kind });
         self.anchor(Some(Origin::Fault(0)), Edge::During, delay);
-        Some(delay)
+        delay
     }
 
     /// Crashes a server that has committed, before it tells the server that called it. That caller

@@ -28,9 +28,7 @@ use explorer::{Data, Finding};
 use plan::Plan;
 use service::judging::Rehearsals;
 use service::scenario::ServiceCase;
-use service::scenario::sweep::{
-    OUTLASTING_REPEATS, Size, Sweep, anchors_of, fault_length, position, seed_at, step_of,
-};
+use service::scenario::sweep::{Size, Sweep, anchors_of, fault_length, position, seed_at, step_of};
 use service::{Options, Service};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -172,7 +170,7 @@ impl Outline {
             fault_kind: fault.map(|fault| fault.kind.kind()),
             fault_length: fault.and_then(|fault| fault_length(&mut fault.kind.clone()).copied()),
             breakage: case.faults.iter().find_map(|fault| match fault.kind {
-                Kind::Break { breakage, .. } => Some(as_planned(breakage)),
+                Kind::Break { breakage, .. } => Some(outline_of(breakage)),
                 _ => None,
             }),
             anchored: anchor.and_then(|anchor| anchor.places),
@@ -181,13 +179,16 @@ impl Outline {
     }
 }
 
-/// Restores the planned `repeats` of a lasting error. The shrinker lowers them in a saved case,
-/// which would then match no planned one.
-fn as_planned(breakage: Breakage) -> Breakage {
+/// Keeps of an error only its status, and whether it repeats. The shrinker lowers the `repeats` of
+/// a saved case, and the rest follows the test's settings.
+fn outline_of(breakage: Breakage) -> Breakage {
     match breakage {
-        Breakage::Answer { status, repeats: 1.. } => {
-            Breakage::Answer { status, repeats: OUTLASTING_REPEATS }
-        }
+        Breakage::Answer { status, repeats, .. } => Breakage::Answer {
+            status,
+            repeats: repeats.min(1),
+            lasts: Duration::ZERO,
+            only_dependencies: false,
+        },
         other => other,
     }
 }

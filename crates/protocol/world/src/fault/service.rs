@@ -38,8 +38,18 @@ pub enum Breakage {
         /// The status of the error response.
         status: ErrorStatus,
         /// How many of the client's retries of that request get 503 without taking effect.
-        repeats: u8,
+        repeats: u16,
+        /// The longest time for which the error repeats.
+        #[serde(default = "one_minute", with = "humantime_serde")]
+        lasts: Duration,
+        /// Whether only the machine's own calls to its dependencies get the error.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        only_dependencies: bool,
     },
+}
+
+fn one_minute() -> Duration {
+    Duration::from_mins(1)
 }
 
 impl Breakage {

@@ -1,12 +1,44 @@
 //! Sets of fault kinds.
 
 use super::table::FaultKind;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
 /// A set of fault kinds. It is serialized as a list of their names.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Faults(u64);
+
+/// The part of `error_reply` that is a default: errors for a server's calls to its dependencies.
+///
+/// That kind has a second bit for all other calls, which only its name adds. So `default` and
+/// `default,error_reply` are different sets, although both have the kind.
+pub const DEPENDENCY_ERRORS: Faults = Faults(1 << FaultKind::ErrorReply as u32);
+/// The rest of `error_reply`: errors for the calls of clients, and within a cluster.
+pub(super) const OTHER_ERRORS: Faults = Faults(1 << 63);
+/// The word for [`DEPENDENCY_ERRORS`], with which a printed list parses to the same set.
+const DEPENDENCY_ERRORS_WORD: &str = "error_reply:dependencies";
+
+/// Returns whether a set has all of `error_reply`, and not only [`DEPENDENCY_ERRORS`].
+pub fn lists_error_reply(kinds: Faults) -> bool {
+    !kinds.only(OTHER_ERRORS).is_empty()
+}
+
+/// Returns the bits of a kind.
+const fn bits(kind: FaultKind) -> u64 {
+    match kind {
+        FaultKind::ErrorReply => DEPENDENCY_ERRORS.0 | OTHER_ERRORS.0,
+        _ => 1 << kind as u32,
+    }
+}
+
+/// Returns the set that one word of a list stands for.
+fn named(word: &str) -> Option<Faults> {
+    match word {
+        DEPENDENCY_ERRORS_WORD => Some(DEPENDENCY_ERRORS),
+        _ => FaultKind::named(word).map(|kind| Faults::of(&[kind])),
+    }
+}
 
 impl From<Vec<FaultKind>> for Faults {
     fn from(kinds: Vec<FaultKind>) -> Self {
@@ -22,13 +54,18 @@ impl From<Faults> for Vec<FaultKind> {
 
 impl Serialize for Faults {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Vec::from(*self).serialize(serializer)
+        Vec::from_iter(self.names()).serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Faults {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Vec::<FaultKind>::deserialize(deserializer).map(Self::from)
+        let mut kinds = Self::NONE;
+        for word in Vec::<String>::deserialize(deserializer)? {
+            let unknown = || D::Error::custom(ListError::Unknown(&word));
+            kinds = kinds.and(named(&word).ok_or_else(unknown)?);
+        }
+        Ok(kinds)
     }
 }
 
@@ -45,7 +82,7 @@ impl Faults {
         let mut set = 0;
         let mut i = 0;
         while i < kinds.len() {
-            set |= 1 << kinds[i] as u32;
+            set |= bits(kinds[i]);
             i += 1;
         }
         Self(set)
@@ -54,13 +91,13 @@ impl Faults {
     /// Returns whether `kind` is in the set.
     #[doc(alias = "contains")]
     pub const fn has(self, kind: FaultKind) -> bool {
-        self.0 & (1 << kind as u32) != 0
+        self.0 & bits(kind) != 0
     }
 
     /// Adds `kind`.
     #[doc(alias = "insert")]
     pub fn add(&mut self, kind: FaultKind) {
-        self.0 |= 1 << kind as u32;
+        self.0 |= bits(kind);
     }
 
     /// Returns the set with `kind` added.
@@ -100,16 +137,24 @@ impl Faults {
         FaultKind::ALL.iter().copied().filter(move |kind| self.has(*kind))
     }
 
+    /// Iterates over the words that parse to this set.
+    fn names(self) -> impl Iterator<Item = &'static str> {
+        self.iter().map(move |kind| match kind {
+            FaultKind::ErrorReply if !lists_error_reply(self) => DEPENDENCY_ERRORS_WORD,
+            _ => kind.name(),
+        })
+    }
+
     /// Joins the names of the kinds, or returns `none`.
     pub fn list(self, separator: &str) -> String {
-        let names: Vec<_> = self.iter().map(FaultKind::name).collect();
+        let names: Vec<_> = self.names().collect();
         if names.is_empty() { "none".to_owned() } else { names.join(separator) }
     }
 }
 
 impl fmt::Debug for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.iter().map(FaultKind::name)).finish()
+        f.debug_set().entries(self.names()).finish()
     }
 }
 
@@ -154,13 +199,13 @@ pub fn parse_kinds(list: &str, default: Faults) -> Result<Faults, ListError<'_>>
         return Ok(Faults::NONE);
     }
 
-    let named = |name| FaultKind::named(name).ok_or(ListError::Unknown(name));
+    let named = |name| named(name).ok_or(ListError::Unknown(name));
     let mut kinds = Faults::NONE;
     for word in list.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         kinds = match word.strip_prefix('-') {
             None if word == "default" => kinds.and(default),
-            None => kinds.with(named(word)?),
-            Some(name) if kinds.has(named(name)?) => kinds.without(Faults::of(&[named(name)?])),
+            None => kinds.and(named(word)?),
+            Some(name) if !kinds.only(named(name)?).is_empty() => kinds.without(named(name)?),
             Some(name) => return Err(ListError::NotListed(name)),
         };
     }

@@ -11,6 +11,7 @@
 //! processes running.
 
 use super::Faults;
+use super::set::OTHER_ERRORS;
 use serde::{Deserialize, Serialize};
 
 /// When services and systems get a kind of fault. The variants go from the narrowest use to the
@@ -188,14 +189,14 @@ table! {
         "a machine's TCP sockets have buffers of 8 KiB, so large writes are short";
     Replace "replace", Listed, stops: true,
         "a member leaves its cluster, and joins again with its initial disk";
-    ErrorReply "error_reply", Listed, stops: false,
+    ErrorReply "error_reply", Default, stops: false,
         "an HTTP request gets 429 or a 5xx, before or after it has taken effect";
 }
 
 /// The kinds of faults of a system that lists none.
-pub const SYSTEM_DEFAULT: Faults = kinds_with_at_least(Usage::Default);
+pub const SYSTEM_DEFAULT: Faults = kinds_with_at_least(Usage::Default).without(OTHER_ERRORS);
 /// The kinds of faults of a service that lists none.
-pub const SERVICE_DEFAULT: Faults = kinds_with_at_least(Usage::RustDefault);
+pub const SERVICE_DEFAULT: Faults = kinds_with_at_least(Usage::RustDefault).without(OTHER_ERRORS);
 /// The kinds of faults that services and systems can list.
 pub const SERVICE_KINDS: Faults = kinds_with_at_least(Usage::Listed);
 /// The kinds in [`SERVICE_KINDS`] that end a process.

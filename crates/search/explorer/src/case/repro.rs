@@ -30,7 +30,7 @@ pub const REPRO_VERSION: u32 = 1;
 ///
 /// Raise it with each change that can alter how a saved case runs. The old behavior is not kept:
 /// an open case with a lower number that no longer fails has *drifted*, and can be refitted.
-pub const SIMULATION: u32 = 9;
+pub const SIMULATION: u32 = 10;
 
 /// The maximum size of a repro file, in bytes.
 pub const MAX_BYTES: u64 = 16 << 20;

@@ -17,14 +17,13 @@ use crate::trigger::ConnectionFault;
 use node::{Map, Set};
 use std::collections::BTreeMap;
 use wire::http::{Conversation, Transport};
-use world::parts::{Breakage, ErrorStatus, Phase};
+use world::parts::{Breakage, ErrorStatus, Phase, nanos};
 
 const SECOND: u64 = 1_000_000_000;
 /// The margin for a retry, in nanoseconds. After an attempt, the error waits for the next one for
-/// this long, plus the time since the first error. That covers a backoff that doubles.
-const RETRY_GAP: u64 = 10 * SECOND;
-/// How long an error repeats, at most.
-const LONGEST_REPEAT: u64 = 60 * SECOND;
+/// this long, plus the time since the first error. That covers a backoff that doubles, and
+/// a fixed one of half a minute.
+const RETRY_GAP: u64 = 35 * SECOND;
 /// The amount added to the logged stream offsets of an injected error, so that the caller's read of
 /// it is not matched with a send of the server.
 const FORGED_OFFSET: u64 = 1 << 48;
@@ -51,6 +50,8 @@ struct Repeat {
     began_at: u64,
     /// The time after which the caller is assumed to have stopped retrying.
     ends_at: u64,
+    /// The time at which the error ends even if the caller goes on.
+    limit: u64,
 }
 
 /// An HTTP error that was injected on one connection.
@@ -60,6 +61,8 @@ pub struct Answer {
     pub status: ErrorStatus,
     /// The sequence number at which it starts in the stream from the server.
     pub sequence: u64,
+    /// Whether its body is the status's reason phrase, and not empty.
+    has_body: bool,
     is_sent: bool,
 }
 
@@ -71,6 +74,8 @@ pub(super) struct Http {
     answers: Map<usize, Answer>,
     repeats: Vec<Repeat>,
     links: Set<HttpLink>,
+    /// The machines that are each machine's dependencies.
+    dependencies: Map<Id, Vec<Id>>,
 }
 
 impl Http {
@@ -100,6 +105,19 @@ impl Kernel {
 
     pub(crate) fn answers(&self) -> Map<usize, Answer> {
         self.net.connections.http.answers.clone()
+    }
+
+    pub(crate) fn set_dependencies(&mut self, machine: Id, dependencies: Vec<Id>) {
+        self.net.connections.http.dependencies.insert(machine, dependencies);
+    }
+
+    /// Returns the caller of a socket's connection, if its server is one of its dependencies.
+    pub(super) fn dependent_of(&self, id: usize) -> Option<Id> {
+        let socket = &self.net.tcp[id];
+        let flow = socket.flow?;
+        let ends = [socket.common.machine, flow.peer?];
+        let [caller, server] = if flow.initiator { ends } else { [ends[1], ends[0]] };
+        self.net.connections.http.dependencies.get(&caller)?.contains(&server).then_some(caller)
     }
 
     /// Returns whether a caller may still try again, and would get an error.
@@ -169,11 +187,14 @@ impl Kernel {
         // With exponential backoff, the wait for the next attempt may be as long as all earlier
         // waits together.
         let so_far = self.now - repeat.began_at;
-        repeat.ends_at = repeat.began_at + (2 * so_far + RETRY_GAP).min(LONGEST_REPEAT);
+        repeat.ends_at = self.now.saturating_add(so_far + RETRY_GAP).min(repeat.limit);
 
         // Whatever the first error was, each retry gets a 503 before it reaches the server.
-        let breakage = Breakage::Answer { status: ErrorStatus::UNAVAILABLE, repeats: 0 };
-        let fault = ConnectionFault { phase: Phase::Request, breakage, ..repeat.fault };
+        let mut fault = ConnectionFault { phase: Phase::Request, ..repeat.fault };
+        if let Breakage::Answer { status, repeats, .. } = &mut fault.breakage {
+            *status = ErrorStatus::UNAVAILABLE;
+            *repeats = 0;
+        }
         match &mut repeat.fault.breakage {
             Breakage::Answer { repeats: left @ 2.., .. } => *left -= 1,
             _ => _ = http.repeats.remove(index),
@@ -183,7 +204,9 @@ impl Kernel {
 
     /// Replaces the message that a socket has just opened by an error.
     pub(super) fn answer_with_error(&mut self, id: usize, fault: &ConnectionFault) {
-        let Breakage::Answer { status, repeats } = fault.breakage else { return };
+        let Breakage::Answer { status, repeats, lasts, only_dependencies } = fault.breakage else {
+            return;
+        };
         let Some(other) = self.other_end(id) else { return };
         let is_request = self.net.tcp[id].flow.is_some_and(|flow| flow.initiator);
         let [calling, serving] = if is_request { [id, other] } else { [other, id] };
@@ -197,16 +220,25 @@ impl Kernel {
         self.net.connections.broken.insert(flow.number, fault.breakage);
 
         let http = &mut self.net.connections.http;
-        http.answers.insert(flow.number, Answer { status, sequence: replied, is_sent: false });
-        let Some(conversation) = http.conversations.get(&flow.number) else { return };
+        let conversation = http.conversations.get(&flow.number);
+
+        // A gateway passes a dependency's error on to a client that may print only the body, as
+        // `curl -s` does. An empty one would look like a missing value.
+        let has_body =
+            only_dependencies && conversation.is_some_and(|own| !own.title().starts_with("HEAD "));
+        http.answers
+            .insert(flow.number, Answer { status, sequence: replied, has_body, is_sent: false });
+        let Some(conversation) = conversation else { return };
         if repeats > 0 {
+            let limit = self.now.saturating_add(nanos(lasts));
             http.repeats.push(Repeat {
                 fault: *fault,
                 caller,
                 server,
                 title: conversation.title().to_owned(),
                 began_at: self.now,
-                ends_at: self.now.saturating_add(RETRY_GAP),
+                ends_at: self.now.saturating_add(RETRY_GAP).min(limit),
+                limit,
             });
         }
 
@@ -234,11 +266,14 @@ impl Kernel {
         }
 
         answer.is_sent = true;
-        let Answer { status, sequence, .. } = *answer;
+        let Answer { status, sequence, has_body, .. } = *answer;
         let reason = status.reason();
-        let head =
-            format!("HTTP/1.1 {status} {reason}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
-        let content = Content::Data { sequence, bytes: head.into_bytes(), fin: true };
+        let body = if has_body { reason } else { "" };
+        let len = body.len();
+        let reply = format!(
+            "HTTP/1.1 {status} {reason}\r\nConnection: close\r\nContent-Length: {len}\r\n\r\n{body}"
+        );
+        let content = Content::Data { sequence, bytes: reply.into_bytes(), fin: true };
 
         let caller = socket.common.machine;
         let acknowledged = socket.sender.next;

@@ -35,6 +35,13 @@ impl ConnectionFault {
         matches!(self.breakage, Breakage::Answer { .. })
     }
 
+    /// Returns whether the fault may hit a call. `dependent` is its caller, if its server is one of
+    /// that machine's dependencies.
+    fn covers_call(&self, dependent: Option<Id>) -> bool {
+        let is_narrow = matches!(self.breakage, Breakage::Answer { only_dependencies: true, .. });
+        !is_narrow || dependent == Some(self.ends.0)
+    }
+
     /// Returns whether the fault may hit a connection between two machines, in either direction.
     fn applies_to(&self, one: Id, other: Id) -> bool {
         let (machine, peer) = self.ends;
@@ -191,13 +198,15 @@ impl Kernel {
         self.note_send(id, is_answerable);
         self.send_answer_if_due(id);
 
+        let dependent = if is_answerable { self.dependent_of(id) } else { None };
         let selects = |fault: &ConnectionFault| {
             let is_its_direction = match fault.phase {
                 Phase::Request => is_request,
                 Phase::Reply { .. } => !is_request,
                 Phase::Accepted | Phase::Open => false,
             };
-            let is_possible = is_answerable && fault.breakage.suits(fault.phase);
+            let is_possible =
+                is_answerable && fault.breakage.suits(fault.phase) && fault.covers_call(dependent);
             is_its_direction && (is_possible || !fault.is_answer())
         };
 

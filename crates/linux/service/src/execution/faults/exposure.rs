@@ -13,6 +13,7 @@ use crate::evidence::recovery::{Asked, RequiredCall, Response};
 use crate::execution::state::State;
 use crate::scenario::anchors::Anchor;
 use crate::scenario::event::EventData;
+use crate::scenario::faults::outlasts_caller;
 use crate::scenario::roles;
 use checkers::Verdict;
 use explorer::Data;
@@ -102,7 +103,14 @@ impl State {
         let is_answered_by_fault =
             failure.is_some() && self.faults.service.answered.contains(&client);
 
+        // No server can answer while it gets errors until it gives up.
+        let has_hit =
+            |id| self.faults.service.started().get(&id).is_some_and(|fault| fault.has_hit);
+        let is_outlasted =
+            case.faults.iter().any(|fault| outlasts_caller(&fault.kind) && has_hit(fault.id));
+
         if is_disturbed
+            || is_outlasted
             || is_starting
             || is_answered_by_fault
             || self.driven.recovery.has_added_requests()

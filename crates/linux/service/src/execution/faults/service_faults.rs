@@ -95,8 +95,20 @@ impl State {
         let is_scripted = false;
         self.faults.service.start(id, breakage.kind(), is_scripted);
 
+        self.declare_dependencies(node);
         let ends = (self.topology.kernel_id(node), None);
         Some(ConnectionFault { id, ends, hits_test: false, phase, nth, breakage })
+    }
+
+    /// Tells the kernel which machines are a node's dependencies.
+    fn declare_dependencies(&self, node: NodeId) {
+        let topology = &self.topology;
+        let is_dependency = |other: &NodeId| {
+            faults::is_dependency(topology.group_name(node), topology.group_name(*other))
+        };
+        let servers = (0..topology.node_count() as u16).map(NodeId).filter(is_dependency);
+        let servers = servers.map(|server| topology[server].id).collect();
+        control::set_dependencies(topology[node].id, servers);
     }
 
     /// Arms the early crashes of a machine that is starting for the first time.
@@ -161,6 +173,7 @@ impl State {
             Kind::SmallBuffers { .. } => return control::shrink_buffers(machine.id, id),
             Kind::Break { phase, nth, breakage, .. } => {
                 let ends = (machine.id, peer);
+                self.declare_dependencies(node);
                 let fault = ConnectionFault { id, ends, hits_test, phase, nth, breakage };
                 control::break_connection(fault);
                 return self.catch_up();
@@ -330,7 +343,8 @@ impl State {
     /// drifted.
     ///
     /// Most faults must have hit. DNS faults, stalls and small buffers only need to have started,
-    /// even if they affected no lookup, sync or long message.
+    /// even if they affected no lookup, sync or long message. A random case also gives errors of
+    /// dependencies to machines that make no HTTP call, so those count only with an anchor.
     pub(in crate::execution) fn missed_service_faults(&self) -> Vec<String> {
         let has_occurred = |started: &Started| {
             use FaultKind::{Dns, SmallBuffers, StalledSync};
@@ -339,7 +353,11 @@ impl State {
 
         let mut missed = Vec::new();
         for fault in self.input.service_faults() {
-            if !self.faults.service.started().get(&fault.id).is_some_and(has_occurred) {
+            let is_optional = faults::is_dependency_error(&fault.kind)
+                && self.input.anchor(Origin::Fault(fault.id)).is_none();
+            if !is_optional
+                && !self.faults.service.started().get(&fault.id).is_some_and(has_occurred)
+            {
                 let text = world::describe_with(&fault.kind, |node| self.topology.name(node));
                 missed.push(format!("the fault no longer occurs: {text}"));
             }

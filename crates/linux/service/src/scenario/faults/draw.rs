@@ -4,7 +4,8 @@
 //! [`draw()`] places the faults once the case's calls and times have been chosen. A list with
 //! repeated entries gives `pick` its odds.
 
-use super::{OUTLASTING_REPEATS, ROLLOUT_PAUSE};
+use super::ROLLOUT_PAUSE;
+use super::error_replies::{OUTLASTING_REPEATS, SOME_REPEATS};
 use crate::kinds::pick;
 use crate::options::ClientKind;
 use crate::scenario::timing::{self, moment};
@@ -21,6 +22,9 @@ const KEY: u64 = u64::from_be_bytes(*b"outages!");
 const SHORT_START: Duration = Duration::from_millis(20);
 /// Small buffers hide no other bug, so one in this many cases has them beside its other faults.
 const SMALL_BUFFERS_ONE_IN: u64 = 4;
+/// One in this many cases has errors of dependencies beside its other faults. They get no cases of
+/// their own, which a system without HTTP would waste.
+const DEPENDENCY_ERRORS_ONE_IN: u64 = 3;
 /// The percentage of a system's cases that replace a cluster member.
 const SYSTEM_REPLACEMENTS: u64 = 60;
 /// The percentage of a Rust test's cases that replace a member. It is lower, because a Rust test
@@ -74,6 +78,8 @@ fn victims(case: &ServiceCase, service: &Service, kind: FaultKind) -> Vec<NodeId
     let is_victim = |node: &NodeId| {
         let name = &case.nodes[node.index()].name;
         service.can_hit(name, kind)
+            && (kind != FaultKind::ErrorReply
+                || service.lists_error_reply(&case.nodes[node.index()]))
             && (kind != FaultKind::Upgrade
                 || service.group(name).is_some_and(|group| group.has_upgrade))
     };
@@ -113,6 +119,8 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[FaultKind], ser
         let node = pick(&mut drawer.rng, &members);
         drawer.add_kind(node, FaultKind::Replace);
     }
+
+    drawer.add_dependency_errors();
 }
 
 /// Adds faults to one case.
@@ -224,15 +232,32 @@ impl Drawer<'_> {
         }
     }
 
+    /// In some cases, gives an error to each machine that has only the default `error_reply`. Which
+    /// of them make HTTP calls is not known in advance.
+    fn add_dependency_errors(&mut self) {
+        if self.rng.below(DEPENDENCY_ERRORS_ONE_IN) > 0 {
+            return;
+        }
+        for node in (0..self.case.nodes.len() as u16).map(NodeId) {
+            let machine = &self.case.nodes[node.index()];
+            if self.service.has_dependency_errors(machine)
+                && !self.service.lists_error_reply(machine)
+            {
+                self.add_error_reply(node);
+            }
+        }
+    }
+
     /// Answers one of a machine's next HTTP requests with an error, once or repeatedly.
     fn add_error_reply(&mut self, node: NodeId) {
         let place = self.draw_time(ms(0));
         let rng = &mut self.rng;
         let phase = pick(rng, &[Phase::Request, Phase::Reply { bytes: 0 }]);
-        let repeats = pick(rng, &[0, OUTLASTING_REPEATS]);
+        let repeats = pick(rng, &[0, 0, SOME_REPEATS, OUTLASTING_REPEATS]);
 
-        let mut answers =
-            ErrorStatus::ALL.map(|status| Breakage::Answer { status, repeats }).to_vec();
+        let machine = &self.case.nodes[node.index()];
+        let answer = |status| self.service.error_reply(machine, status, repeats);
+        let mut answers = ErrorStatus::ALL.map(answer).to_vec();
         answers.retain(|answer| answer.suits(phase));
         let breakage = pick(rng, &answers);
 

@@ -2,8 +2,11 @@
 //! have. The others are *generic*: `explorer` draws them, and `world`'s adversary injects them.
 
 mod draw;
+mod error_replies;
 
 pub(super) use draw::{choose, draw};
+pub use error_replies::OUTLASTING_REPEATS;
+pub(crate) use error_replies::{is_dependency, outlasts_caller};
 
 use super::ServiceCase;
 use node::NodeId;
@@ -13,9 +16,6 @@ use world::{Fault, FaultKind, Kind, Place};
 
 /// The time from one machine of a system being ready to the next one's deployment.
 pub(crate) const ROLLOUT_PAUSE: Duration = Duration::from_secs(1);
-
-/// How often an error repeats if it is to outlast a library's retries. Few try more than ten times.
-pub const OUTLASTING_REPEATS: u8 = 12;
 
 /// Iterates over the service faults of a case.
 pub(crate) fn of_service(case: &ServiceCase) -> impl Iterator<Item = &Fault> {
@@ -37,8 +37,13 @@ pub(crate) fn victim(kind: &Kind) -> NodeId {
     **kind.clone().nodes_mut().first().expect("a service fault has a machine")
 }
 
+/// Returns whether a fault is an error reply that only a call to a dependency can get.
+pub(crate) fn is_dependency_error(kind: &Kind) -> bool {
+    matches!(kind, Kind::Break { breakage: Breakage::Answer { only_dependencies: true, .. }, .. })
+}
+
 /// Returns a fault's number of repeats, if it is an error reply.
-pub(crate) fn repeats(kind: &mut Kind) -> Option<&mut u8> {
+pub(crate) fn repeats(kind: &mut Kind) -> Option<&mut u16> {
     match kind {
         Kind::Break { breakage: Breakage::Answer { repeats, .. }, .. } => Some(repeats),
         _ => None,
@@ -85,9 +90,11 @@ pub(super) fn has_early_crash(case: &ServiceCase) -> bool {
     case.drawn().has(FaultKind::EarlyCrash)
 }
 
-/// Returns whether a case has service faults and no generic ones. Small buffers do not count,
-/// because they are added beside any other faults.
+/// Returns whether a case has service faults and no generic ones. Small buffers and the errors of
+/// dependencies do not count, because they are added beside any other faults.
 pub(crate) fn are_alone(case: &ServiceCase) -> bool {
-    let is_event = |fault: &Fault| fault.kind.kind() != FaultKind::SmallBuffers;
+    let is_event = |fault: &Fault| {
+        fault.kind.kind() != FaultKind::SmallBuffers && !is_dependency_error(&fault.kind)
+    };
     generic(case).next().is_none() && of_service(case).any(is_event)
 }
