@@ -83,9 +83,20 @@ def gather() -> str:
     return " ".join(sorted(found))
 
 
+def glance() -> str:
+    """Reads from a majority, but does not copy a number that only one member has."""
+    try:
+        theirs = ask(PEERS[0], "dump")
+    except OSError:
+        theirs = ask(PEERS[1], "dump")
+    return " ".join(sorted(numbers.union(theirs.split())))
+
+
 def answer(verb: str, *arguments: str) -> str:
     if verb != "dump" and not is_complete.is_set():
         raise OSError("recovering")
+    if verb == "read" and BUG == "does not write back":
+        return glance()
     if verb == "read":
         return gather() if BUG == "keeps one copy" else read()
 

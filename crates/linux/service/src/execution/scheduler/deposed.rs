@@ -57,7 +57,7 @@ impl Scheduler {
         Some(())
     }
 
-    fn clients(&self) -> Vec<NodeId> {
+    pub(super) fn clients(&self) -> Vec<NodeId> {
         (0..self.latest.len()).map(|client| self.client(client)).collect()
     }
 

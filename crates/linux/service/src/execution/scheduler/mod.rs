@@ -13,6 +13,7 @@
 //! - `rounds`: what happens in a round
 //! - `tour`: rounds that wait for a failover, however long it takes
 //! - `deposed`: rounds for a leader that does not know that it has been replaced
+//! - `stranded`: the round for an update that reaches only one server
 //! - `admin`: operators' commands, and faults that are aimed at them
 //! - `members`: the round that replaces a member
 //! - `style`: the odds of each step, which differ from case to case
@@ -34,6 +35,7 @@ mod members;
 mod odds;
 mod rounds;
 mod sample;
+mod stranded;
 mod style;
 #[cfg(test)]
 mod tests;

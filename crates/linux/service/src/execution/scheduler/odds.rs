@@ -69,6 +69,12 @@ pub(super) const CROWD: Percent = Percent(25);
 pub(super) const BURST: Percent = Percent(25);
 /// A leader's round that has no burst pauses the leader where no client reaches it.
 pub(super) const HIDDEN_PAUSE: Percent = Percent(30);
+/// A tour ends with an update that reaches only one server.
+pub(super) const STRANDED_UPDATE: Percent = Percent(50);
+/// That server is cut off at its first write to its disk, and not at one of its sends.
+pub(super) const STRAND_AT_WRITE: Percent = Percent(75);
+/// It then loses power, and so the messages that it could not deliver.
+pub(super) const DROP_QUEUED_MESSAGES: Percent = Percent(50);
 
 /// A tour's fault is aimed at an `admin` command, and not at an update.
 pub(super) const AIM_AT_ADMIN: Percent = Percent(50);

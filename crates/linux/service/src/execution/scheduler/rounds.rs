@@ -326,7 +326,7 @@ impl Scheduler {
     }
 
     /// Picks a system call that the victim is likely to make for a call that is meant for `to`.
-    fn aim_at_syscall(
+    pub(super) fn aim_at_syscall(
         &mut self,
         call: AddedCall,
         to: NodeId,

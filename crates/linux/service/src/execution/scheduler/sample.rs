@@ -49,6 +49,11 @@ impl Sample {
         (first..first + count).filter_map(site).collect()
     }
 
+    /// Returns whether a node has made a kind of system call for the update.
+    pub(super) fn has_syscall(&self, trace: &Trace, node: NodeId, syscall: Syscall) -> bool {
+        self.sites(trace).iter().any(|site| site.node == node && site.syscall == syscall)
+    }
+
     /// Returns the node that has sent to the most other nodes. Of several, this is the one with the
     /// most system calls.
     pub(super) fn leader(&self, trace: &Trace, nodes: usize) -> NodeId {

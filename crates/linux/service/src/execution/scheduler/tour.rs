@@ -125,6 +125,11 @@ impl Scheduler {
             }
         }
         while self.next_round().await {}
+
+        // A Rust test has too few calls for this round.
+        if self.draft.servers.is_some() && self.has_room() && self.chance(odds::STRANDED_UPDATE) {
+            self.stranded_round().await;
+        }
     }
 
     /// Returns whether there are time and call ids for another round.
@@ -171,7 +176,7 @@ impl Scheduler {
 
     /// Returns whether a victim's group can do without it. While a member is away, that takes at
     /// least four members.
-    fn has_spare(&self, victim: NodeId) -> bool {
+    pub(super) fn has_spare(&self, victim: NodeId) -> bool {
         !self.has_absent_peer(victim) || self.shared.state().topology.members(victim).len() > 3
     }
 
@@ -477,7 +482,7 @@ impl Scheduler {
     }
 
     /// Like [`await_answer`](Self::await_answer), but gives a slow call at least this time.
-    async fn await_end(&mut self, call: AddedCall, time: u64) -> bool {
+    pub(super) async fn await_end(&mut self, call: AddedCall, time: u64) -> bool {
         self.until(time, |state| state.clients.queues.has_ended(call.id)).await;
         self.await_answer(call).await
     }
