@@ -113,19 +113,38 @@ fn a_pass_says_which_schedules_it_has_tried() {
     let project = Project::empty().with("locks.c", source("locks.c"));
     project.edit("locks.c", "pthread_mutex_unlock(&lock), pthread_mutex_lock(&lock);", "");
 
-    let test = "cc -pthread locks.c -o locks && tribunal test --seeds 12";
+    let test = "cc -pthread locks.c -o locks && tribunal test --seeds 20";
     let passed = shell(&project, &format!("{test} -- ./locks")).exits(0);
-    passed.mentions(&["had breakpoints", "4 places · tried all 5 schedules with up to 1 "]);
+    let passed = passed.mentions(&[
+        "had breakpoints",
+        "schedules with up to 1 ",
+        "left out: preemptions at loads",
+    ]);
+    assert!(!passed.out.contains("tried all"), "{}", passed.out);
 
     let passed = shell(&project, &format!("{test} --json -- ./locks")).exits(0);
     passed.mentions(&[r#""exhausted_depth":1"#]);
 }
 
 #[test]
+fn a_race_between_a_plain_load_and_an_update_is_found() {
+    let project = Project::empty().with("seat.c", source("seat.c"));
+    let line = "cc -pthread seat.c -o seat && tribunal test --seeds 20 --no-shrink -- ./seat";
+    shell(&project, line).exits(1).mentions(&["before an update in book"]);
+}
+
+#[test]
+fn a_loop_that_counts_its_pauses_lets_a_preempted_thread_run() {
+    let project = Project::empty().with("backoff.c", source("backoff.c"));
+    let line = "cc -pthread backoff.c -o backoff && tribunal test --seeds 12 -- ./backoff";
+    shell(&project, line).exits(0);
+}
+
+#[test]
 fn breakpoints_do_not_disturb_forks_faults_or_traps() {
     let project = Project::empty().with("unusual.c", source("unusual.c"));
     let line = "cc -pthread unusual.c -o unusual && ./unusual && tribunal test -- ./unusual";
-    shell(&project, line).exits(0).mentions(&["tried all"]);
+    shell(&project, line).exits(0).mentions(&["threads meet"]);
 }
 
 #[test]

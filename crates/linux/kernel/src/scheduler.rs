@@ -13,6 +13,9 @@ mod sites;
 mod stretches;
 
 pub(crate) use preemption::{AFTER, BEFORE, Preempted, Target};
+pub(crate) use sites::Pause;
+#[cfg(target_arch = "x86_64")]
+pub(crate) use sites::SPIN_PAUSES;
 
 use crate::breakpoints::Trail;
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};

@@ -275,7 +275,10 @@ impl<'a> Campaigns<'a> {
 fn describe_plan(plan: &serde_json::Value) -> Option<String> {
     let depth = plan["exhausted_depth"].as_u64().filter(|depth| *depth > 0)?;
     let left_out = if plan["is_partial"] == true { ", except in long loops" } else { "" };
-    Some(format!(", all schedules with up to {}{left_out}", plural(depth as usize, "preemption")))
+    let most = plural(depth as usize, "preemption");
+    let places =
+        if plan["has_unseen_accesses"] == true { " at locks and atomic updates" } else { "" };
+    Some(format!(", all schedules with up to {most}{places}{left_out}"))
 }
 
 impl Ended {

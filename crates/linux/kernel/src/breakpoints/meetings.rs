@@ -6,6 +6,10 @@
 //! For example, thread 0 loads a counter to which thread 1 later stores. Preempting thread 0 before
 //! its load lets the store come first.
 //!
+//! In C, Go and optimized Rust, a load is a plain instruction, and so no site. A thread that checks
+//! a counter and leaves is then never seen at it. So each write of such code is a *possible*
+//! meeting, if another thread can run.
+//!
 //! The parent module defines *site*, *hit*, *path*, *round* and *rival*.
 
 use super::{Arrival, Place, Watched};
@@ -48,6 +52,10 @@ pub struct Survey {
     pub has_opaque_code: bool,
     /// The meetings that follow the last preemption at a site, in order.
     pub meetings: Vec<Meeting>,
+    /// The possible meetings that follow it, apart from those.
+    pub possible_meetings: Vec<Meeting>,
+    /// Whether threads have raced in code whose loads and stores are no sites.
+    pub has_unseen_accesses: bool,
     /// Whether further meetings were left out, because they are in later iterations of loops.
     pub skips_rounds: bool,
 }
@@ -76,20 +84,28 @@ impl Watched {
             let meets = *has_rival && users.iter().any(conflicts);
             users.insert((*thread, writes));
 
-            if meets && arrival.step.round > MAX_ROUNDS {
+            let may_meet = *has_rival && arrival.has_unseen_accesses;
+            survey.has_unseen_accesses |= may_meet;
+            if !meets && !may_meet {
+                continue;
+            }
+            if arrival.step.round > MAX_ROUNDS {
                 survey.skips_rounds = true;
-            } else if meets {
-                let at = |after| Meeting { thread: *thread, place: arrival.place.clone(), after };
-                if writes {
-                    survey.meetings.push(at(true));
-                }
-                // A thread that was already preempted before this site needs no second try there.
-                if arrival.stops == 0 {
-                    survey.meetings.push(at(false));
-                }
+                continue;
+            }
+
+            let list = if meets { &mut survey.meetings } else { &mut survey.possible_meetings };
+            let at = |after| Meeting { thread: *thread, place: arrival.place.clone(), after };
+            if writes {
+                list.push(at(true));
+            }
+            // A thread that was already preempted before this site needs no second try there.
+            if arrival.stops == 0 {
+                list.push(at(false));
             }
         }
         survey.meetings.reverse();
+        survey.possible_meetings.reverse();
         survey
     }
 }
@@ -103,11 +119,15 @@ mod tests {
 
     /// Returns the meetings of some accesses, each with its thread and its word.
     fn meetings(accesses: &[(u32, Access, u64)]) -> Vec<(u32, Access, bool)> {
+        let has_unseen_accesses = false;
         let mut watched = Watched::default();
         let mut trails = [Trail::default(), Trail::default()];
         for (path, &(thread, access, word)) in (0..).zip(accesses) {
             let trail = &mut trails[thread as usize];
-            watched.arrive(trail, Hit { function: "f".into(), access, path, word });
+            watched.arrive(
+                trail,
+                Hit { function: "f".into(), access, path, word, has_unseen_accesses },
+            );
             watched.pass(trail.arrival.take().expect("it has arrived"), thread, 1, true);
         }
 

@@ -55,6 +55,8 @@ pub(crate) struct Arrival {
     pub(crate) step: Step,
     /// The address of the atomic or the lock.
     word: u64,
+    /// See [`Hit::has_unseen_accesses`].
+    has_unseen_accesses: bool,
     /// How often the thread has been preempted before the site.
     pub(crate) stops: usize,
 }
@@ -70,6 +72,11 @@ pub(crate) struct Trail {
     pub(crate) arrival: Option<Arrival>,
     /// The number of system calls that the thread had made at its last hit.
     pub(crate) calls: u32,
+    /// The number of its `pause` instructions since the call `paused_at_call`.
+    pub(crate) pauses: u32,
+    pub(crate) paused_at_call: u32,
+    /// Whether it has been preempted between two instructions, and has not run since.
+    pub(crate) is_held: bool,
 }
 
 /// What a machine's breakpoints have seen so far.
@@ -99,7 +106,7 @@ pub(crate) struct Watched {
 impl Watched {
     /// Records that a thread has reached a site, and has not yet executed its instruction.
     pub(crate) fn arrive(&mut self, trail: &mut Trail, hit: Hit) {
-        let Hit { function, access, path, word } = hit;
+        let Hit { function, access, path, word, has_unseen_accesses } = hit;
         let count = |counter: &mut u32| {
             *counter += 1;
             *counter
@@ -110,8 +117,13 @@ impl Watched {
         let next_rank = || count(self.crates.entry(crate_of(&function).to_owned()).or_default());
         let rank = *self.paths.entry(path).or_insert_with(next_rank);
         let step = Step { number: count(&mut self.steps), path, rank, round };
-        trail.arrival =
-            Some(Arrival { place: Place { function, access, nth }, step, word, stops: 0 });
+        trail.arrival = Some(Arrival {
+            place: Place { function, access, nth },
+            step,
+            word,
+            has_unseen_accesses,
+            stops: 0,
+        });
     }
 
     /// Records that a thread executes the instruction at which it was stopped.

@@ -7,6 +7,9 @@
 //! process gets its breakpoints when its machine's schedule asks for them, and loses them for good
 //! once their budget is spent. Code is *opaque* if it could not get breakpoints, which is noted for
 //! its machine.
+//!
+//! Once a thread is preempted between instructions, the `pause` instructions get breakpoints too,
+//! at which a rival that spins gives way to it. Those have no budget.
 
 use crate::errno::{SysResult, unsupported};
 use crate::id::{Ino, ThreadId};
@@ -15,6 +18,7 @@ use crate::os::child::{self, Trap};
 use crate::os::code::{Binary, Code, Mapped, Owner, Site};
 use crate::os::memory::RealMemory as _;
 use crate::os::x86;
+use crate::scheduler::Pause;
 use crate::space::{LINKER, PAGE};
 use crate::state::Kernel;
 use node::Map;
@@ -42,7 +46,10 @@ pub(crate) struct Patches {
 #[derive(Clone)]
 struct Patched {
     code: Code,
+    /// Whether its atomics have ever had breakpoints.
+    was_armed: bool,
     is_armed: bool,
+    watches_pauses: bool,
 }
 
 /// How a thread has left a site.
@@ -51,6 +58,8 @@ pub(crate) enum Departure {
     Free,
     /// The thread has been preempted, before or after the instruction.
     Preempted,
+    /// The thread has spun, and sleeps until a preempted rival has run.
+    Asleep,
     /// The instruction has raised a signal.
     Faulted(Trap),
 }
@@ -60,6 +69,8 @@ pub(crate) enum Departure {
 enum Change {
     Arm,
     Disarm,
+    WatchPauses,
+    IgnorePauses,
 }
 
 impl Patches {
@@ -86,23 +97,48 @@ impl Kernel {
         }
 
         let space = self.space_of(thread);
-        let real = self.programs.task(thread).real.clone();
-        if let Some(Patched { code, is_armed }) = self.programs.patches.spaces.get_mut(&space) {
-            if !are_live && std::mem::take(is_armed) {
-                for part in &code.parts {
-                    // The program may have unmapped this code, and then nothing is left to restore.
-                    _ = patch(&real, part, Change::Disarm);
-                }
-            }
-        } else if self.wants_breakpoints(thread) {
-            let code = Code::new(self.find_code(thread));
-            let machine = self.scheduler.threads[thread].machine;
-            for part in &code.parts {
-                self.machines[machine.0].watched.has_opaque_code |=
-                    patch(&real, part, Change::Arm).is_err();
-            }
-            self.programs.patches.spaces.insert(space, Patched { code, is_armed: true });
+        let patched = self.programs.patches.spaces.get(&space);
+        if patched.is_some_and(|patched| patched.is_armed) && !are_live {
+            self.change_breakpoints(thread, Change::Disarm);
+        } else if patched.is_none_or(|patched| !patched.was_armed) && self.wants_breakpoints(thread)
+        {
+            self.change_breakpoints(thread, Change::Arm);
         }
+    }
+
+    /// Sets the breakpoints at the `pause` instructions of a preempted thread's process.
+    pub(crate) fn watch_pauses(&mut self, thread: ThreadId) {
+        let space = self.space_of(thread);
+        if self.programs.patches.spaces.get(&space).is_none_or(|patched| !patched.watches_pauses) {
+            self.change_breakpoints(thread, Change::WatchPauses);
+        }
+    }
+
+    fn change_breakpoints(&mut self, thread: ThreadId, change: Change) {
+        let space = self.space_of(thread);
+        let real = self.programs.task(thread).real.clone();
+        let mut patched = self.programs.patches.spaces.remove(&space).unwrap_or_else(|| Patched {
+            code: Code::new(self.find_code(thread)),
+            was_armed: false,
+            is_armed: false,
+            watches_pauses: false,
+        });
+
+        let machine = self.scheduler.threads[thread].machine;
+        for part in &patched.code.parts {
+            // The program may have unmapped this code, and then nothing is left to restore.
+            let has_failed = patch(&real, part, change).is_err();
+            self.machines[machine.0].watched.has_opaque_code |= has_failed && change == Change::Arm;
+        }
+
+        match change {
+            Change::Arm | Change::Disarm => patched.is_armed = change == Change::Arm,
+            Change::WatchPauses | Change::IgnorePauses => {
+                patched.watches_pauses = change == Change::WatchPauses;
+            }
+        }
+        patched.was_armed |= patched.is_armed;
+        self.programs.patches.spaces.insert(space, patched);
     }
 
     /// Returns the executable and the libraries of a thread's process.
@@ -166,6 +202,13 @@ impl Kernel {
             return if is_own { Ok(false) } else { unsupported(COPIED_CODE) };
         };
 
+        if site.is_pause() {
+            let task = self.programs.task(thread);
+            task.registers = registers;
+            task.site = Some(site);
+            return Ok(true);
+        }
+
         let hit = code.hit(
             &site,
             registers.0.first_chunk().expect("a context starts with the general registers"),
@@ -182,6 +225,9 @@ impl Kernel {
     /// that is due before or after the instruction.
     pub(crate) fn leave_breakpoint(&mut self, thread: ThreadId) -> SysResult<Departure> {
         let Some(site) = self.programs.task(thread).site else { return Ok(Departure::Free) };
+        if site.is_pause() {
+            return Ok(self.leave_pause(thread, &site));
+        }
         if self.preempt_before_site(thread) {
             return Ok(Departure::Preempted);
         }
@@ -201,6 +247,24 @@ impl Kernel {
         let Some(preemption) = due else { return Ok(Departure::Free) };
         self.stop_at_site(thread, preemption);
         Ok(Departure::Preempted)
+    }
+
+    /// Moves a thread past a `pause`, which needs no execution.
+    fn leave_pause(&mut self, thread: ThreadId, site: &Site) -> Departure {
+        let task = self.programs.task(thread);
+        task.site = None;
+        task.registers.jump(Addr(site.address as usize + site.code().len()));
+
+        match self.count_pause(thread) {
+            Pause::GoesOn => {}
+            Pause::Sleeps(time) => {
+                self.set_aside(thread, time);
+                return Departure::Asleep;
+            }
+            // The loop may be a long delay, which would be slow with a trap in each lap.
+            Pause::Spins => self.change_breakpoints(thread, Change::IgnorePauses),
+        }
+        Departure::Free
     }
 
     /// Executes the instruction under a breakpoint. Returns its trap, if it has one.
@@ -255,15 +319,17 @@ impl CodeMap {
     }
 }
 
-/// Sets or removes the breakpoints in some code. The code stays writable while it has breakpoints.
+/// Sets or removes the breakpoints in some code. The code stays writable while its atomics have
+/// breakpoints.
 fn patch(real: &child::Thread, part: &Mapped, change: Change) -> SysResult<()> {
-    let arms = change == Change::Arm;
+    let arms = matches!(change, Change::Arm | Change::WatchPauses);
+    let is_for_pauses = matches!(change, Change::WatchPauses | Change::IgnorePauses);
     let Range { start, end } = part.addresses;
     let protect = |access: i32| {
         let arguments = [start as usize, (end - start) as usize, access as usize, 0, 0, 0];
         real.call(libc::SYS_mprotect, arguments).map(drop)
     };
-    let sites = Vec::from_iter(part.sites());
+    let sites = Vec::from_iter(part.sites().filter(|site| site.is_pause() == is_for_pauses));
     if sites.is_empty() {
         return Ok(());
     }
@@ -284,5 +350,5 @@ fn patch(real: &child::Thread, part: &Mapped, change: Change) -> SysResult<()> {
         }
         real.write(page, &bytes)?;
     }
-    if arms { Ok(()) } else { protect(libc::PROT_READ | libc::PROT_EXEC) }
+    if change == Change::Disarm { protect(libc::PROT_READ | libc::PROT_EXEC) } else { Ok(()) }
 }

@@ -96,6 +96,7 @@ impl Kernel {
         let time = if delay.is_zero() { String::new() } else { format!(" for {delay:?}") };
         let text = format!("thread {ordinal} is preempted{time}");
         self.record(machine, Activity::Preempt, None, text, &[]);
+        self.scheduler.threads[id].trail.is_held = !matches!(preemption.point, Point::Call(_));
         self.note_preemption(id, preemption);
 
         self.scheduler.last_readied = None;

@@ -24,7 +24,44 @@ const MAX_STOPS: u32 = 100;
 /// preempts no thread for longer.
 const RIVAL_WITHIN: Duration = Duration::from_millis(1);
 
+/// The number of `pause` instructions without a system call after which a thread counts as
+/// spinning. A lock gives up its own spin much sooner, and then waits in a call.
+pub(crate) const SPIN_PAUSES: u32 = 1000;
+
+/// What a thread does at a `pause` instruction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pause {
+    GoesOn,
+    /// The thread spins while a rival is preempted between instructions, and must sleep for this
+    /// many nanoseconds to let that one run.
+    Sleeps(u64),
+    /// The thread spins, but no preemption is to blame.
+    Spins,
+}
+
 impl Kernel {
+    /// Counts a `pause` instruction of a thread.
+    ///
+    /// A channel's sender may wait so for a receiver that is between two of its steps. Such a loop
+    /// often counts its laps, so its state never repeats, and `os::spins` misses it.
+    pub(crate) fn count_pause(&mut self, id: ThreadId) -> Pause {
+        let Thread { trail, calls, .. } = &mut self.scheduler.threads[id];
+        if std::mem::replace(&mut trail.paused_at_call, *calls) != *calls {
+            trail.pauses = 0;
+        }
+        trail.pauses += 1;
+        if trail.pauses < SPIN_PAUSES {
+            return Pause::GoesOn;
+        }
+        trail.pauses = 0;
+
+        let spares_first = false;
+        let held = self.rivals(id, spares_first).filter(|rival| rival.trail.is_held);
+        let resumes_at = held.map(|rival| rival.timer.map_or(self.now, |timer| timer.at)).min();
+        // The extra nanosecond puts this thread behind its rival.
+        resumes_at.map_or(Pause::Spins, |at| Pause::Sleeps(at.saturating_sub(self.now) + 1))
+    }
+
     /// Returns whether a thread's process should get breakpoints now, if it has none.
     pub(crate) fn wants_breakpoints(&self, id: ThreadId) -> bool {
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];

@@ -8,7 +8,7 @@
 //!
 //! A stopped thread gets to run again even if another thread waits for it, because the waiter
 //! either makes a system call or is detected as spinning. The exception is a waiting loop that
-//! counts its iterations, which makes the verdict unknown.
+//! counts its iterations and has no breakpoint at a `pause`, which makes the verdict unknown.
 
 use crate::id::ThreadId;
 use crate::machine::Point;

@@ -68,14 +68,17 @@ impl Campaign<'_> {
     /// Returns what [`Self::races`] says, as JSON.
     pub(crate) fn races_as_json(&self, plan: Option<Coverage>) -> Option<Value> {
         let BreakpointTotals { cases, places } = self.breakpoints()?;
-        let plan = plan.map(|Coverage { places, depth, schedules, deeper, is_partial }| {
-            json!({
-                "meetings": places,
-                "exhausted_depth": depth,
-                "schedules": schedules + deeper.unwrap_or(0),
-                "is_partial": is_partial,
-            })
-        });
+        let plan = plan.map(
+            |Coverage { places, depth, schedules, deeper, is_partial, has_unseen_accesses }| {
+                json!({
+                    "meetings": places,
+                    "exhausted_depth": depth,
+                    "schedules": schedules + deeper.unwrap_or(0),
+                    "is_partial": is_partial,
+                "has_unseen_accesses": has_unseen_accesses,
+                })
+            },
+        );
         let cut_short = self.totals.cases(&Fact::BreakpointsRanOut);
         Some(json!({ "cases": cases, "places": places, "cut_short": cut_short, "plan": plan }))
     }
@@ -97,7 +100,15 @@ impl Campaign<'_> {
     }
 }
 
-fn describe_plan(Coverage { places, depth, schedules, deeper, is_partial }: Coverage) -> String {
+fn describe_plan(plan: Coverage) -> String {
+    let Coverage { places, depth, schedules, deeper, is_partial, has_unseen_accesses } = plan;
+    let gaps = [
+        is_partial.then_some("long loops"),
+        has_unseen_accesses
+            .then_some("preemptions at loads and stores, which are plain instructions here"),
+    ];
+    let gaps = Vec::from_iter(gaps.into_iter().flatten());
+
     let tried = match (depth, deeper) {
         (0, None) => "the test is too long to try its schedules in order".to_owned(),
         (0, Some(tried)) => format!("{tried} were tried: more seeds would try the rest"),
@@ -105,9 +116,16 @@ fn describe_plan(Coverage { places, depth, schedules, deeper, is_partial }: Cove
             let most = plural(depth, "preemption");
             let more = deeper.filter(|more| *more > 0);
             let more = more.map(|more| format!(", and {more} with {}", depth + 1));
-            format!("tried all {schedules} schedules with up to {most}{}", more.unwrap_or_default())
+            let all = if gaps.is_empty() { "all " } else { "" };
+            format!(
+                "tried {all}{schedules} schedules with up to {most}{}",
+                more.unwrap_or_default()
+            )
         }
     };
-    let left_out = if is_partial && depth > 0 { " · left out: long loops" } else { "" };
+    let left_out = match gaps.is_empty() || depth == 0 {
+        true => String::new(),
+        false => format!(" · left out: {}", gaps.join("; ")),
+    };
     format!("  order    threads meet at {} · {tried}{left_out}", plural(places, "place"))
 }

@@ -17,6 +17,7 @@ use crate::machine::Preemption;
 use crate::os::code::{Binary, Code, Mapped, Owner};
 use crate::os::memory::CheckedMemory;
 use crate::os::raw;
+use crate::scheduler::{Pause, SPIN_PAUSES};
 use libc::{REG_RIP, c_int, c_void, siginfo_t, ucontext_t};
 use std::cell::Cell;
 use std::mem::ManuallyDrop;
@@ -195,6 +196,19 @@ fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
 
     let mut code = CODE.get()?.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner);
     let site = code.site_at(registers[REG_RIP as usize])?;
+    if may_stop && site.is_pause() {
+        drop(code);
+        match simulation.kernel.count_pause(current()) {
+            Pause::GoesOn => {}
+            Pause::Sleeps(time) => {
+                simulation.kernel.set_aside(current(), time);
+                drop(spins::switch(simulation));
+            }
+            // A long delay loop uses up the budget, and then runs at full speed.
+            Pause::Spins => charge(&mut simulation, SPIN_PAUSES),
+        }
+        return None;
+    }
     let hit = may_stop.then(|| code.hit(&site, &registers, &CheckedMemory)).flatten();
     drop(code);
 

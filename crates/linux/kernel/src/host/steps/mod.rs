@@ -293,5 +293,7 @@ fn give_way(simulation: Locked, logged: usize) -> Locked {
     call_sites::remember(&simulation.kernel, logged);
     call_sites::remember_stop(&simulation.kernel);
     super::threads::tribunal_preempts();
-    spins::switch(simulation)
+    let mut simulation = spins::switch(simulation);
+    simulation.kernel.scheduler.threads[current()].trail.is_held = false;
+    simulation
 }

@@ -109,6 +109,8 @@ pub(crate) struct Binary {
     table: Table,
     unwinding: Tables<'static>,
     segments: Vec<Segment>,
+    /// Whether any of its loads is a site, as in unoptimized Rust.
+    has_loads: bool,
 }
 
 /// A part of a binary that is mapped as a whole.
@@ -133,10 +135,13 @@ impl Binary {
             let (offset, _len) = segment.file_range();
             Segment { offset, address: segment.address() }
         });
+        let table = Table::new(table)?;
+        let has_loads = table.sites().any(|site| site.access == Access::Load && !site.is_pause());
         Some(Self {
             bytes,
             owner,
-            table: Table::new(table)?,
+            table,
+            has_loads,
             unwinding: Tables::of(&elf),
             segments: segments.collect(),
         })
@@ -195,6 +200,8 @@ pub(crate) struct Hit {
     pub(crate) path: u64,
     /// The address of the atomic or the lock.
     pub(crate) word: u64,
+    /// Whether other code may load from that word, or store to it, with a plain instruction.
+    pub(crate) has_unseen_accesses: bool,
 }
 
 /// The function, its role and its frame layout at one code address.
@@ -203,6 +210,8 @@ struct Position {
     function: Arc<str>,
     role: Role,
     layout: Option<Layout>,
+    /// Whether the atomics of such code have sites at their loads and stores too.
+    shows_loads: bool,
 }
 
 /// The code of one process.
@@ -238,13 +247,16 @@ impl Code {
         let stands_alone = innermost.layout.is_none();
         let mut tested = stands_alone.then(|| innermost.function.clone());
         let mut tested_depth = 0;
+        let has_unseen_accesses = !innermost.shows_loads;
 
         // Unwind to the innermost tested function, and `CALLERS` frames beyond it. If a trusted
         // function comes first, the atomic belongs to it, and there is no hit.
         let mut path = 0;
         for depth in 0..MAX_FRAMES {
             path = mix(path, frame.ip);
-            let Some(Position { function, role, layout }) = self.position(frame.ip) else { break };
+            let Some(Position { function, role, layout, .. }) = self.position(frame.ip) else {
+                break;
+            };
             match (&tested, role) {
                 (None, Role::Trusted) => return None,
                 (None, Role::Tested) => {
@@ -262,7 +274,7 @@ impl Code {
 
         let instruction = x86::decode(site.code(), site.address);
         let word = x86::operands(&instruction, registers, 0).next()?;
-        Some(Hit { function: tested?, access: site.access, path, word })
+        Some(Hit { function: tested?, access: site.access, path, word, has_unseen_accesses })
     }
 
     /// Looks up the function at an address, and caches the result.
@@ -273,8 +285,11 @@ impl Code {
             let address = address.wrapping_sub(*bias);
             let function = binary.table.function_at(address)?.name(binary.bytes);
             let is_c_library = binary.table.is_c_library();
+            let role = if is_c_library { Role::Library } else { binary.owner.role(&function) };
             Some(Position {
-                role: if is_c_library { Role::Library } else { binary.owner.role(&function) },
+                role,
+                // Where an update is inlined into the code under test, its loads are too.
+                shows_loads: binary.has_loads && role == Role::Library,
                 function: function.into(),
                 layout: binary.unwinding.layout(address),
             })

@@ -3,7 +3,7 @@
 //! A breakpoint in data would corrupt it, so only known functions are decoded, each from its start.
 //! A function with an invalid instruction has no sites, and neither has unreachable code.
 
-use super::table::{self, Access, Function, Site};
+use super::table::{self, Access, Function, PAUSE, Site};
 use super::{Owner, Role};
 use crate::os::executable::contains;
 use crate::os::unwind::{Elf, Tables};
@@ -136,8 +136,8 @@ fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
     sites
 }
 
-/// Returns `false` if some code has no byte that could be a `lock` or an `xchg`. That is much
-/// faster than decoding it.
+/// Returns `false` if some code has no byte that could be a `lock`, an `xchg` or a `pause`. That is
+/// much faster than decoding it.
 fn may_be_atomic(code: &[u8]) -> bool {
     const LOCK: u8 = 0xf0;
     const XCHG_BYTE: u8 = 0x86;
@@ -150,7 +150,7 @@ fn may_be_atomic(code: &[u8]) -> bool {
     let mut previous = 0;
     for pair in code.windows(2) {
         let is_exchange = matches!(pair, [XCHG_BYTE | XCHG, ..TWO_REGISTERS]) && previous != ESCAPE;
-        if pair[0] == LOCK || is_exchange {
+        if pair[0] == LOCK || is_exchange || pair == PAUSE {
             return true;
         }
         previous = pair[0];
@@ -161,6 +161,9 @@ fn may_be_atomic(code: &[u8]) -> bool {
 /// Returns what an instruction does to an atomic. `named` is the access that the enclosing
 /// function's name implies, as for `atomic_load`.
 fn access(instruction: &Instruction, named: Option<Access>) -> Option<Access> {
+    if instruction.mnemonic() == Mnemonic::Pause {
+        return Some(Access::Load);
+    }
     let operand = instruction.op_kinds().position(|kind| kind == OpKind::Memory)?;
     // A fence is compiled to `lock or [rsp], 0` or `lock or [rsp-64], 0`, which changes nothing.
     let base = instruction.memory_base();

@@ -6,6 +6,9 @@
 use crate::memory::{Plain, plain};
 use std::ffi::CStr;
 
+/// The instruction `pause`.
+pub(super) const PAUSE: [u8; 2] = [0xf3, 0x90];
+
 const RECORD: usize = 32;
 type Record = [u8; RECORD];
 
@@ -67,6 +70,12 @@ impl Site {
 
     pub(crate) fn code(&self) -> &[u8] {
         &self.code[..self.len.into()]
+    }
+
+    /// Returns whether it is a `pause`, with which a loop waits for another thread. That accesses
+    /// nothing, and only keeps such a loop from running while its rival is preempted.
+    pub(crate) fn is_pause(&self) -> bool {
+        self.code() == PAUSE
     }
 
     /// Returns the address of the next instruction.

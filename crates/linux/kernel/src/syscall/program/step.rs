@@ -78,9 +78,14 @@ impl Kernel {
             return Err(Stop::Exit);
         }
 
+        self.scheduler.threads[thread].trail.is_held = false;
         match self.leave_breakpoint(thread)? {
             Departure::Free => self.update_breakpoints(thread),
-            Departure::Preempted => return Ok(Turn::Ends),
+            Departure::Preempted => {
+                self.watch_pauses(thread);
+                return Ok(Turn::Ends);
+            }
+            Departure::Asleep => return Ok(Turn::Ends),
             Departure::Faulted(trap) => return self.handle_fault(thread, &trap),
         }
 
@@ -126,7 +131,11 @@ impl Kernel {
         let trap = &burst.trap;
         let registers = self.programs.task(thread).registers;
         if let Some(stop) = trap.stop {
-            return Ok(Turn::ends_if(self.preempt_at(thread, stop)));
+            let is_preempted = self.preempt_at(thread, stop);
+            if is_preempted {
+                self.watch_pauses(thread);
+            }
+            return Ok(Turn::ends_if(is_preempted));
         }
         if trap.spins {
             return self.suspend_spinner(thread);

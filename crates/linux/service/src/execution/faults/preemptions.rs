@@ -145,6 +145,8 @@ pub(in crate::execution) fn survey(
     };
     Survey {
         meetings: seen.meetings.into_iter().map(preemption).collect(),
+        possible_meetings: seen.possible_meetings.into_iter().map(preemption).collect(),
+        has_unseen_accesses: seen.has_unseen_accesses,
         skips_rounds: seen.skips_rounds,
         is_cut_short: seen.is_cut_short,
     }

@@ -36,6 +36,11 @@ const CALL_TIME_NS: u32 = 2000;
 pub(crate) struct Survey {
     /// The preemptions that could follow the run's own, and would change its order.
     pub(crate) meetings: Vec<Preemption>,
+    /// The preemptions that change it only if another thread uses the atomic where no breakpoint
+    /// sees that.
+    pub(crate) possible_meetings: Vec<Preemption>,
+    /// Whether the loads and stores of some atomics have no breakpoints.
+    pub(crate) has_unseen_accesses: bool,
     /// Whether further meetings, in later iterations of loops, were left out.
     pub(crate) skips_rounds: bool,
     /// Whether the budget of hits has run out.
@@ -57,6 +62,8 @@ pub(crate) struct Coverage {
     /// Whether a survey has skipped iterations of loops or used up its hits, so that some schedules
     /// are missing.
     pub(crate) is_partial: bool,
+    /// Whether the schedules with a preemption at a load or a store are missing.
+    pub(crate) has_unseen_accesses: bool,
 }
 
 /// Runs a case for its survey.
@@ -77,6 +84,7 @@ struct Tree {
     surveyed: usize,
     places: usize,
     is_partial: bool,
+    has_unseen_accesses: bool,
 }
 
 impl Tree {
@@ -89,8 +97,21 @@ impl Tree {
                 _ => return,
             };
 
-            let Survey { meetings, skips_rounds, is_cut_short } = survey(&parent);
+            let Survey {
+                mut meetings,
+                mut possible_meetings,
+                has_unseen_accesses,
+                skips_rounds,
+                is_cut_short,
+            } = survey(&parent);
             self.surveyed += 1;
+            self.has_unseen_accesses |= has_unseen_accesses;
+
+            // Possible meetings must not cost a test the plan for its certain ones.
+            if meetings.len() + possible_meetings.len() <= MAX_MEETINGS {
+                meetings.append(&mut possible_meetings);
+            }
+
             self.is_partial |= skips_rounds || is_cut_short;
             if parent.is_empty() {
                 self.places = meetings.len();
@@ -119,6 +140,7 @@ impl Tree {
             schedules,
             deeper: (done < self.schedules.len()).then(|| done.saturating_sub(schedules)),
             is_partial: self.is_partial,
+            has_unseen_accesses: self.has_unseen_accesses,
         }
     }
 }
