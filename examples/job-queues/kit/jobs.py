@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Literal, TypedDict
 
 HOST, PORT = os.environ.get("APP_ADDRESS", "0.0.0.0:7000").split(":")
-# All machines share /tmp, and no fault affects it.
+# All machines share /tmp. `allow_unchecked` keeps faults off this file.
 LEDGER = os.environ.get("LEDGER", "/tmp/ledger")
 
 

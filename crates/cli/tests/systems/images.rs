@@ -19,7 +19,7 @@ echo $$ >/run/app.pid
 checked; exec sleep 1d
 "#;
 
-/// Counts in its volume, and promises each number in a file that no fault affects.
+/// Counts in its volume, and promises each number in a file that it always syncs.
 const COUNTER: &str = r#"
 count=$(cat /data/count) promised=$(cat $TRIBUNAL_PROJECT/promised 2>/dev/null || echo 0)
 [ "${count:-0}" -ge "${promised:-0}" ] && kept=true || kept=false
@@ -27,7 +27,7 @@ assert always true true $kept durable
 while sleep 0.2; do
   count=$((count + 1)); echo $count >/data/new
   $SYNC /data/new; mv /data/new /data/count; $SYNC /data
-  echo $count >$TRIBUNAL_PROJECT/promised; checked
+  echo $count >$TRIBUNAL_PROJECT/promised; sync $TRIBUNAL_PROJECT/promised; checked
 done
 "#;
 

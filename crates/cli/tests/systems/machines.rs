@@ -122,10 +122,6 @@ fn doubtful_settings_work_or_get_a_warning() {
     project.edit("tribunal.toml", "ready = 7000", "ready = '7000'\ncount = 1");
     project.set("path = ['build/bin']");
     project.expect("test", 0, &["warning: tribunal.toml: `path` has \"build/bin\""]);
-
-    let machines = "[machines.db]\nrun = 'touch /tmp/note /var/tmp/data; sleep 1d'";
-    let warning = "all machines share the files: \"/var/tmp/data\"\n";
-    Project::of_machines(machines, "checked", "").expect("test", 0, &[warning]);
 }
 
 #[test]

@@ -17,7 +17,6 @@ fn each_gap_is_named_directly_under_the_verdict() {
         "backup gets no power_loss, because it has its own list",
         "it is a job. If it should survive that, set `faults = \"early_crash\"`",
         "set `faults = \"crash,power_loss\"` in [machines.web]",
-        "the volume data gets no power_loss",
         "admin is skipped",
     ];
     assert!(out.lines().zip(expected).all(|(line, words)| line.contains(words)), "{out}");

@@ -143,6 +143,7 @@ fn a_lost_write_is_shown_if_the_program_then_needs_it() {
         if [ -e /tmp/up ]; then [ -s f7 ] || exit 3; else\n\
         for n in $(seq 40); do echo $n >f$n; done; touch /tmp/up; fi; sleep 1d\n'''";
     let project = Project::of_machines(machines, "sleep 3; checked", "");
+    project.set("allow_unchecked = ['/tmp/up']");
     let ran = project.run("test --faults power_loss --seeds 40").exits(1);
     assert!(
         ran.out.lines().any(|line| line.contains("lost #") && line.contains(" f7 ")),

@@ -15,6 +15,7 @@ fn with_saved_case() -> (Project, String) {
         sleep 1d"#;
     let project = Project::of_machines(machines, "sleep 1; checked", "").with("server.sh", server);
     project.edit("tribunal.toml", "'none'\nseeds = 3\nshrink = false", "'power_loss'\nseeds = 10");
+    project.set("allow_unchecked = ['/tmp']");
     project.expect("test", 1, &["VIOLATED   durable"]);
     let [saved] = &files(&project.path("tests"))[..] else { panic!("expected one case") };
     let saved = saved.strip_prefix(&project.0).expect("its own").display().to_string();

@@ -88,6 +88,7 @@ pub use credentials::Ownership;
 pub use disk::{Fate, Image, Loss, Rule, Snapshot, States, Unsynced, Writeback, spread};
 pub use elf::{LoadStep, plan_executable};
 pub use excerpts::{Excerpt, Excerpts};
+pub use fs::StrayDoubts;
 pub use fs::container::{Container, Contents, ImageEntry, ImageNode, Storage, Volume};
 pub use fs::lookups::Lookup;
 pub use fs::sharing::FileChange;

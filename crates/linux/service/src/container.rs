@@ -195,8 +195,8 @@ impl Mount {
     }
 
     /// Shares the files with all mounts of this name. Unless one of them is
-    /// [`published`](Self::published), the files are on no machine's disk, so no fault affects
-    /// them.
+    /// [`published`](Self::published), the files are on no machine's disk, so faults reach only
+    /// those that a single machine writes.
     pub fn shared(self, name: impl Into<String>) -> Self {
         Self { shared: Some((name.into(), false)), ..self }
     }

@@ -1,4 +1,4 @@
-//! Finds the machines and volumes that a listed kind of fault cannot reach, and says why.
+//! Finds the machines that a listed kind of fault cannot reach, and says why.
 //!
 //! A user who lists `power_loss` and sees the test hold will believe that the database survives a
 //! power loss. But defaults and settings can exempt a machine from a fault. Each such exemption is
@@ -16,15 +16,6 @@ use service::scenario::SHARED_KINDS;
 use service::{DESTRUCTIVE, Service};
 use world::parts::{DEPENDENCY_ERRORS, fault_words, lists_error_reply};
 use world::{FaultKind, Faults};
-
-/// The kinds of faults that hit a disk.
-const DISK: Faults = Faults::of(&[
-    FaultKind::PowerLoss,
-    FaultKind::Reboot,
-    FaultKind::FailedSync,
-    FaultKind::FullDisk,
-    FaultKind::SlowSync,
-]);
 
 const NEW_ADDRESS: Faults = Faults::of(&[FaultKind::NewAddress]);
 const EARLY_CRASH: Faults = Faults::of(&[FaultKind::EarlyCrash]);
@@ -45,16 +36,6 @@ pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<St
         }
         if let Some(gap) = of_machine(group, listed, service) {
             gaps.push(gap);
-        }
-    }
-
-    // A disk fault hits one machine's disk, and a volume with several writers is not on any of
-    // those disks.
-    let disk_faults = service.faults.only(DISK);
-    if !disk_faults.is_empty() {
-        for (volume, writers) in &system.composed.diskless {
-            let kinds = disk_faults.list(", ");
-            gaps.push(format!("the volume {volume} gets no {kinds}, because {}", sharing(writers)));
         }
     }
 
@@ -83,27 +64,6 @@ pub(crate) fn gaps(system: &System, service: &Service, listed: Faults) -> Vec<St
 /// name it in a machine's list would extend it to all calls.
 fn without_default_errors(kinds: Faults) -> Faults {
     if lists_error_reply(kinds) { kinds } else { kinds.without(DEPENDENCY_ERRORS) }
-}
-
-/// Says who shares a volume, and how to leave one writer. `writers` has a service's name once for
-/// each of its replicas.
-fn sharing(writers: &[String]) -> String {
-    let mut services = writers.to_vec();
-    services.dedup();
-    let names = services.join(", ");
-
-    // Replicas have the same mounts, so `:ro` cannot single one out.
-    if services.len() == 1 {
-        let table = table_name(&names);
-        return format!(
-            "the replicas of {names} share it: to test its disk, set `count = 1` in \
-             [machines.{table}]"
-        );
-    }
-
-    let has_replicas = services.len() < writers.len();
-    let limit = if has_replicas { ", and run only one replica of that" } else { "" };
-    format!("several servers may write it ({names}): mount it with `:ro` in all but one{limit}")
 }
 
 /// Describes the listed kinds that a group does not get, if that is a gap.
@@ -161,10 +121,4 @@ fn reason(group: Group<'_>, missing: Faults) -> &'static str {
         // A machine that runs the commands of an Antithesis test template gets only network faults.
         "it has the template's commands"
     }
-}
-
-#[test]
-fn replicas_are_not_told_to_mount_a_volume_differently() {
-    assert!(sharing(&["web".into(), "web".into()]).ends_with("`count = 1` in [machines.web]"));
-    assert!(sharing(&["db".into(), "web".into()]).ends_with("`:ro` in all but one"));
 }

@@ -7,32 +7,24 @@ use tokio::time::sleep;
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
-/// Runs a node that writes beside its folder, and also in it if `inside` is set.
-async fn writes_outside(trial: Trial, inside: bool, verdict: Verdict) -> Verdict {
+/// Runs a node that keeps an unsynced file in `/tmp`, and expects it after each restart.
+async fn keeps_data_in_tmp(trial: Trial) -> Verdict {
     let machine = trial.node("server");
-    let folder = machine.folder();
+    let marker = machine.folder().join("marker");
     machine.serve(move |address| {
+        let state = std::fs::read("/tmp/state").unwrap_or_default();
+        assert!(state == b"x" || !marker.exists(), "the state is lost");
         std::fs::write("/tmp/state", "x").expect("a file in the simulation");
-        if inside {
-            std::fs::write(folder.join("state"), "x").expect("a file on the disk");
-        }
+        std::fs::File::create(&marker).and_then(|file| file.sync_all()).expect("a marker");
         count(address)
     });
     trial.clients(1, asks, counted).await;
-    verdict
+    Verdict::Holds
 }
 
-reports!(disk_faults_need_writes_to_the_disk, {seeds: 12, faults: "power_loss"}, {},
-    |trial| writes_outside(trial, false, Verdict::Holds),
-    ["UNKNOWN   disk faults hit nothing", "\"/tmp/state\""]);
-
-reports!(other_stray_writes_are_a_warning, {seeds: 12, faults: "power_loss"}, {},
-    |trial| writes_outside(trial, true, Verdict::Holds),
-    ["HOLDS", "warning  nodes wrote outside `machine.folder()`", "\"/tmp/state\""]);
-
-reports!(a_story_warns_of_stray_writes, {seeds: 1}, {},
-    |trial| writes_outside(trial, false, Verdict::violated("test", "always", "it fails")),
-    ["│ server: WARNING nodes wrote outside"]);
+reports!(a_power_loss_reaches_data_in_tmp, {seeds: 12, faults: "power_loss"}, {},
+    keeps_data_in_tmp,
+    ["VIOLATED", "the state is lost"]);
 
 reports!(a_child_process_is_unknown, {seeds: 1}, {},
     |trial| once(trial, async || drop(std::process::Command::new("true").status())),
@@ -54,13 +46,6 @@ reports!(heal_waits_for_a_restarted_node_to_listen, {seeds: 20, faults: "crash"}
         }
     },
     ["HOLDS"]);
-
-#[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn a_passing_test_shows_its_stray_writes() {
-    let (code, shown) = super::common::rerun("limits::other_stray_writes_are_a_warning", &[]);
-    assert!(code == Some(0) && shown.contains("nodes wrote outside"), "{shown}");
-}
 
 reports!(heal_before_the_clients_is_explained, {seeds: 1}, {},
     async |trial: Trial| {

@@ -1,6 +1,7 @@
 //! The controls of the files that are on no machine's disk: the host's, and shared ones.
 
 use crate::disk::Image;
+use crate::fs::StrayDoubts;
 use crate::fs::sharing::FileChange;
 use crate::host::with_kernel;
 use crate::id::Id;
@@ -60,7 +61,18 @@ pub fn import(directory: &Path) -> io::Result<Image> {
     })
 }
 
-/// Returns the paths that each machine has changed outside its own disk, where no fault strikes.
+/// Lets the faults of a machine's disk reach the shared files that only it writes, except those at
+/// or below the `exempt` paths.
+pub fn cover_strays(machine: Id, exempt: Vec<PathBuf>) {
+    with_kernel(|kernel| kernel.fs.cover_strays(machine, exempt));
+}
+
+/// Returns the shared files on which the run's verdict may wrongly depend.
+pub fn stray_doubts() -> StrayDoubts {
+    with_kernel(|kernel| kernel.fs.stray_doubts())
+}
+
+/// Returns the paths that each machine has changed outside its own disk.
 pub fn stray_writes() -> Vec<(Id, PathBuf)> {
     with_kernel(|kernel| kernel.fs.stray_writes())
 }

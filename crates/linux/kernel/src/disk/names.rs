@@ -105,6 +105,11 @@ impl Change {
         self.edits.iter().map(|(slot, _)| slot)
     }
 
+    /// Iterates over the inodes that gain or lose a name by this change.
+    pub(crate) fn inodes(&self) -> impl Iterator<Item = Ino> {
+        self.named().chain(self.unlinked).chain(self.removed_directory)
+    }
+
     /// Iterates over the inodes to which this change gives a name.
     fn named(&self) -> impl Iterator<Item = Ino> {
         self.edits.iter().filter_map(|(_, inode)| *inode)
@@ -199,6 +204,14 @@ impl NameLog {
     pub(crate) fn commit_last(&mut self) {
         let last = self.pending.last().map(|(mark, _)| *mark);
         self.commit(self.with_dependencies(|at, _| Some(at) == last));
+    }
+
+    /// Makes the `wanted` changes durable, and returns the inodes to which they give a name.
+    pub(crate) fn keep(&mut self, wanted: impl Fn(&Change) -> bool) -> Vec<Ino> {
+        let changes = self.pending.iter().map(|(_, change)| change);
+        let named = changes.filter(|change| wanted(change)).flat_map(Change::named).collect();
+        self.commit(self.with_dependencies(|_, change| wanted(change)));
+        named
     }
 
     /// Selects the `wanted` changes up to `mark`, and those that they depend on.

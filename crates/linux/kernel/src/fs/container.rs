@@ -114,7 +114,7 @@ pub enum Storage {
     Memory,
     /// On the machine's disk, where other containers can mount it by this name.
     Published(String),
-    /// In the volume of this name. Unless a machine publishes it, no fault affects it.
+    /// In the volume of this name. Unless a machine publishes it, its files are shared ones.
     Shared(String),
 }
 

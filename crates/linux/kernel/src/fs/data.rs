@@ -11,7 +11,7 @@
 use super::sharing::FileChange;
 use super::{FileSystem, Mount, ROOT};
 use crate::disk::{
-    ALL_PAGES, ContentLog, Loss, Mark, PAGE, Pages, Rule, SyncTarget, Unsynced, Write,
+    ALL_PAGES, ContentLog, Fate, Loss, Mark, PAGE, Pages, Rule, SyncTarget, Unsynced, Write,
 };
 use crate::errno::{Errno, fail};
 use crate::id::{Id, Ino};
@@ -102,9 +102,11 @@ impl Kernel {
     pub(crate) fn apply_write(&mut self, here: Id, inode: Ino, write: Write) -> Result<(), Errno> {
         let now = self.timestamp(here);
         let fs = &mut self.fs;
+        fs.claim_contents(here, inode, &write);
+        let logger = fs.logger(inode);
         // A power loss may undo a truncation, so a disk needs all of the old contents.
         let needed = match (&write, fs[inode].mount) {
-            (Write::Length(len), Mount::Overlay) => *len,
+            (Write::Length(len), Mount::Overlay) if logger.is_none() => *len,
             _ => u64::MAX,
         };
         fs.observe(inode, Observation::Contents);
@@ -114,7 +116,6 @@ impl Kernel {
 
         let own = fs.is_own(here, inode);
         let mark = fs.next_mark();
-        let mount = fs[inode].mount;
         let is_contained = fs[inode].volume != Default::default();
         if !own
             && !is_contained
@@ -129,8 +130,7 @@ impl Kernel {
         }
 
         let file = fs.inodes[inode.0].file()?;
-        let disk = if let Mount::Disk(machine) = mount { fs.disks.get_mut(&machine) } else { None };
-        let Some(disk) = disk else {
+        let Some(disk) = logger.and_then(|machine| fs.disks.get_mut(&machine)) else {
             file.apply(&write);
             return Ok(());
         };
@@ -141,7 +141,7 @@ impl Kernel {
         log.redirty(mark, &write, &file.pages);
         file.apply(&write);
         log.push(mark, write);
-        if !own {
+        if logger != Some(here) {
             log.commit(mark, &ALL_PAGES);
         }
         self.uses.disk |= own;
@@ -149,7 +149,7 @@ impl Kernel {
     }
 
     fn record_write(&mut self, here: Id, inode: Ino, write: &Write) {
-        if !matches!(self.fs[inode].mount, Mount::Disk(_)) {
+        if !matches!(self.fs[inode].mount, Mount::Disk(_)) && !self.fs.is_own(here, inode) {
             return;
         }
         let name = self.fs.describe(inode);
@@ -252,6 +252,7 @@ impl Kernel {
         } else {
             let is_linked = !inodes[target.inode().0].names.is_empty();
             disk.sync(target, mark, is_linked);
+            self.fs.sync_unlogged(here, target);
         }
 
         let label = if fails { "failed sync" } else { "sync" };
@@ -329,6 +330,7 @@ impl Kernel {
         self.collect_disk_stores(machine);
         let key = mix(self.machines[machine.0].key(self.config.seed), POWER_LOSS);
         let fs = &mut self.fs;
+        fs.spare_strays(machine);
         let Some((snapshot, mut disk)) = fs.snapshot(machine).zip(fs.disks.remove(&machine)) else {
             return Vec::new();
         };
@@ -336,7 +338,15 @@ impl Kernel {
         let writeback = snapshot.writeback();
         let after = writeback.apply(loss, key);
         let restored = disk.names.lose(&after.names);
-        for (inode, (pages, _)) in &after.files {
+        for (slot, _) in &restored {
+            fs.note_damage(machine, slot);
+        }
+        for (inode, (pages, fates)) in &after.files {
+            if fates.iter().any(|fate| *fate != Fate::Kept)
+                && let Some(slot) = fs.name(*inode).cloned()
+            {
+                fs.note_damage(machine, &slot);
+            }
             disk.files.insert(*inode, ContentLog::synced(pages.clone()));
             if let Ok(file) = fs[*inode].file() {
                 file.replace(Pages::clone(pages));
@@ -347,11 +357,14 @@ impl Kernel {
             restored.iter().filter_map(|(slot, inode)| fs.set_entry(slot, *inode)).collect();
 
         // An unlinked directory's former parent may now be its descendant. Avoid that cycle.
-        for inode in &mut fs.inodes {
-            if inode.mount == Mount::Disk(machine)
-                && let Some(slot) = &mut inode.former_name
-            {
-                slot.directory = disk.root;
+        for id in (0..fs.inodes.len()).map(Ino) {
+            let top = match fs[id].mount {
+                _ if fs.logger(id) != Some(machine) => continue,
+                Mount::Disk(_) => disk.root,
+                _ => ROOT,
+            };
+            if let Some(slot) = &mut fs[id].former_name {
+                slot.directory = top;
             }
         }
 

@@ -21,6 +21,7 @@ mod reads;
 mod rot;
 pub(crate) mod sharing;
 mod snapshot;
+mod strays;
 mod system;
 mod views;
 mod volumes;
@@ -31,6 +32,8 @@ pub(crate) use locks::{Lock, Lockable, Owner};
 pub(crate) use maps::Map;
 pub(crate) use names::Rename;
 pub(crate) use path::Parent;
+pub(crate) use strays::Look;
+pub use strays::StrayDoubts;
 
 use crate::credentials::Ownership;
 use crate::disk::{Disk, DiskFaults};
@@ -80,8 +83,9 @@ pub(crate) struct FileSystem {
     pub(crate) locks: locks::Locks,
     pub(crate) lookups: lookups::Lookups,
     pub(crate) maps: maps::Maps,
-    /// The paths that each machine has changed outside its own disk, where no fault strikes.
+    /// The paths that each machine has changed outside its own disk.
     stray_writes: BTreeSet<(Id, PathBuf)>,
+    strays: strays::Strays,
     sightings: sharing::Sightings,
     watches: inotify::Watches,
     /// The inode that was last generated for each name whose contents vary, as those in `/proc` do.
@@ -142,6 +146,7 @@ impl FileSystem {
             lookups: lookups::Lookups::default(),
             maps: maps::Maps::default(),
             stray_writes: BTreeSet::new(),
+            strays: strays::Strays::default(),
             sightings: BTreeMap::new(),
             watches: inotify::Watches::default(),
             views: BTreeMap::new(),
@@ -179,9 +184,10 @@ impl FileSystem {
         self.maps.fork(parent, child);
     }
 
-    /// Returns whether an inode is on a machine's own disk. Faults affect only such inodes.
+    /// Returns whether an inode is on a machine's own disk, or is data that it keeps elsewhere.
+    /// Faults affect only such inodes.
     pub(crate) fn is_own(&self, machine: Id, inode: Ino) -> bool {
-        self[inode].mount == Mount::Disk(machine)
+        self[inode].mount == Mount::Disk(machine) || self.is_stray_data(machine, inode)
     }
 
     /// Opens an inode. The handle must be released with [`Kernel::release_inode`].
@@ -287,7 +293,7 @@ impl FileSystem {
     }
 
     fn disk_of(&mut self, inode: Ino) -> Option<&mut Disk> {
-        let Mount::Disk(machine) = self[inode].mount else { return None };
+        let machine = self.logger(inode)?;
         self.disks.get_mut(&machine)
     }
 

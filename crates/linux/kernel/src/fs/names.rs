@@ -241,7 +241,8 @@ impl Kernel {
     }
 
     fn record_names(&mut self, here: Id, activity: Activity, verb: &str, slots: &[&Slot]) {
-        if matches!(self.fs[slots[0].directory].mount, Mount::Disk(_)) {
+        let directory = slots[0].directory;
+        if matches!(self.fs[directory].mount, Mount::Disk(_)) || self.fs.is_own(here, directory) {
             let paths: Vec<_> = slots.iter().map(|slot| self.fs.describe_slot(slot)).collect();
             self.record(here, activity, None, format!("{verb} {}", paths.join(" to ")), &[]);
         }
@@ -252,6 +253,9 @@ impl Kernel {
         change.paths = change.edits.iter().map(|(slot, _)| self.fs.describe_slot(slot)).collect();
         let (now, directory) = (self.timestamp(here), change.edits[0].0.directory);
         let (fs, mut displaced) = (&mut self.fs, Vec::new());
+        if fs[directory].mount == Mount::Overlay {
+            fs.claim_names(here, &change);
+        }
         let own = fs.is_own(here, directory);
         for (slot, inode) in &change.edits {
             if !own {
@@ -285,13 +289,14 @@ impl Kernel {
         }
         self.report_names(&change.edits, &displaced);
         let fs = &mut self.fs;
-        if let Some(disk) = fs.disk_of(directory) {
+        self.uses.disk |= own || change.inodes().any(|inode| fs.is_stray_data(here, inode));
+        let logger = fs.name_logger(here, directory);
+        if let Some(disk) = logger.and_then(|machine| fs.disks.get_mut(&machine)) {
             disk.names.push(mark, change);
-            if !own {
+            if logger != Some(here) {
                 disk.names.commit_last();
             }
         }
         displaced.into_iter().for_each(|inode| fs.evict(inode));
-        self.uses.disk |= own;
     }
 }

@@ -349,9 +349,10 @@ impl FileSystem {
         [b"/", &self.path_below(slot, |directory| directory == ROOT)[..]].concat()
     }
 
-    /// Returns the path of a name for the log: relative to its disk, or absolute in a container.
+    /// Returns the path of a name for the log: relative to its disk, or else absolute.
     pub(crate) fn describe_slot(&self, slot: &Slot) -> String {
-        if self[slot.directory].volume != VolumeId::default() {
+        let directory = &self[slot.directory];
+        if directory.volume != VolumeId::default() || directory.mount == Mount::Overlay {
             return String::from_utf8_lossy(&self.slot_path(slot)).into_owned();
         }
         let is_top = |directory| self[self.parent(directory)].mount != self[directory].mount;

@@ -1,6 +1,6 @@
 //! Takes snapshots of a machine's disk, and restores images to it.
 
-use super::{Body, FileSystem, LONG_AGO, Mount};
+use super::{Body, FileSystem, LONG_AGO};
 use crate::disk::{Change, Content, ContentLog, Entry, Image, Node, Pages, Snapshot};
 use crate::file::File;
 use crate::id::{Id, Ino, Slot};
@@ -13,7 +13,7 @@ impl FileSystem {
     pub(crate) fn snapshot(&self, machine: Id) -> Option<Snapshot> {
         let disk = self.disks.get(&machine)?;
         let all = (0..).map(Ino).zip(&self.inodes);
-        let own = all.filter(|(_, inode)| inode.mount == Mount::Disk(machine));
+        let own = all.filter(|(id, _)| self.logger(*id) == Some(machine));
         let inodes = own.filter_map(|(id, inode)| {
             let log = disk.files.get(&id);
             let has_failed = log.is_some_and(ContentLog::has_failed);
@@ -87,6 +87,7 @@ impl Kernel {
 
     /// Replaces the contents of a machine's disk with an image. All of it is durable.
     pub(crate) fn restore(&mut self, machine: Id, image: &Image) {
+        self.fs.release_strays(machine);
         if let Some(container) = self.fs.containers.of_machine(machine) {
             return self.restore_changes(machine, container, image);
         }

@@ -79,10 +79,12 @@ pub enum Fact {
     IoError,
     /// This system call failed with `ENOSYS`.
     Fallback(String),
-    /// A node wrote to its disk.
+    /// A node wrote to its disk. Only stored results of shards have this.
     DiskWrite,
-    /// A node changed this path outside its disk.
+    /// A node changed this path outside its disk. Only stored results of shards have this.
     StrayWrite(String),
+    /// A node used this shared file after a fault that could have damaged it, but spared it.
+    UnreachedFile(String),
     /// One machine sent data to another.
     Traffic,
     /// A machine refused a connection, as this text says, because it listens on another address.
@@ -314,6 +316,7 @@ impl Fact {
             | Buggify(text)
             | Fallback(text)
             | StrayWrite(text)
+            | UnreachedFile(text)
             | Unreachable(text)
             | KeepsExiting(text)
             | UnclearFailure(text)

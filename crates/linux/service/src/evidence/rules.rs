@@ -17,7 +17,6 @@
 
 use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
-use crate::evidence::strays::stray_warning;
 use crate::kinds::DESTRUCTIVE;
 use crate::options::{ClientKind, Options, Varied};
 use explorer::Report;
@@ -34,10 +33,6 @@ const MIN_ATTEMPTS: u64 = 20;
 const RARE_KIND_CASES: u64 = 40;
 /// The fewest cases after which a test with `io_errors` must have met an injected error.
 const IO_ERROR_CASES: u64 = 100;
-
-/// The kinds of faults that can lose or refuse a write.
-const DISK_FAULTS: [FaultKind; 4] =
-    [FaultKind::PowerLoss, FaultKind::Reboot, FaultKind::FailedSync, FaultKind::FullDisk];
 
 /// The kinds of faults that affect only the traffic between machines.
 pub(crate) const NETWORK_FAULTS: [FaultKind; 4] =
@@ -105,7 +100,7 @@ impl Campaign<'_> {
         reasons.extend(self.uncompared_digests());
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
-        reasons.extend(self.unused_disks().map(Reason::from));
+        reasons.extend(self.unreached_file());
         reasons.extend(self.unchecked_faults());
         reasons.extend(self.unexplained_waits());
         reasons.extend(self.missed_faults().into_iter().map(Reason::from));
@@ -384,22 +379,6 @@ impl Campaign<'_> {
         // For `all` tosses of a fair coin, the standard deviation is half the root of `all`.
         let is_clear_majority = all >= MIN_CASES && 2 * cases > all + all.isqrt();
         (is_scripted && cases == self.report.cases) || is_clear_majority
-    }
-
-    /// Returns a reason if disk faults could not hit any of the service's files.
-    fn unused_disks(&self) -> Option<String> {
-        // Even files in `/tmp` count here: they show where the data may have gone instead.
-        let with_notes = true;
-        let warning =
-            stray_warning(self.totals.facts.keys(), self.options.client_kind, with_notes)?;
-        let has_faults =
-            DISK_FAULTS.iter().any(|kind| self.report.faults.contains_key(kind.name()));
-        (has_faults && !self.totals.has(&Fact::DiskWrite)).then(|| {
-            format!(
-                "disk faults hit nothing, because nodes wrote only {warning}; keep the service's \
-                 data in that folder, or leave disk faults out of `faults`"
-            )
-        })
     }
 
     /// Returns the reasons why some faults had no effect, or none that a check could have seen.

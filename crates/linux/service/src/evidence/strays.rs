@@ -1,32 +1,34 @@
-//! The warning about writes outside the disks.
+//! Judges the files outside a machine's disk that its power losses could not treat properly.
+//!
+//! The kernel lets faults reach the files that only one machine writes, except its notes in `/tmp`.
+//! A test exempts further paths by listing them in `allow_unchecked`.
 
-use super::Fact;
-use crate::options::ClientKind;
+use super::rules::{Campaign, Reason};
+use super::{Count, Fact};
+use checkers::Verdict;
+use std::path::Path;
 
-/// The maximum number of paths in a warning.
-const MAX_PATHS: usize = 5;
+impl Campaign<'_> {
+    /// Returns a reason if a machine has relied on a file whose unsynced changes a fault could not
+    /// take. For example, two replicas append to one log in `/tmp`, and read it when they start.
+    pub(super) fn unreached_file(&self) -> Option<Reason> {
+        self.totals.facts.iter().find_map(|(fact, Count { seed, .. })| {
+            let Fact::UnreachedFile(path) = fact else { return None };
+            let text = format!(
+                "a machine used {path:?} after a fault that could have damaged it, but faults do \
+                 not reach that shared file. Keep the data on the machine's own disk, or sync it"
+            );
+            self.unless_intended(path, *seed, text)
+        })
+    }
+}
 
-/// Returns a warning that lists the paths that nodes changed outside their disks, if there are any.
-/// A system's machines are meant to leave notes in `/tmp`, so that counts only `with_notes`.
-pub(crate) fn stray_warning<'a>(
-    facts: impl IntoIterator<Item = &'a Fact>,
-    client_kind: ClientKind,
-    with_notes: bool,
-) -> Option<String> {
-    let is_system = client_kind.is_system();
-    let mut paths = facts.into_iter().filter_map(|fact| match fact {
-        Fact::StrayWrite(path) if with_notes || !is_system || !path.starts_with("/tmp/") => {
-            Some(format!("{path:?}"))
-        }
-        _ => None,
-    });
-    let shown: Vec<String> = paths.by_ref().take(MAX_PATHS).collect();
-    let more = if paths.next().is_some() { ", …" } else { "" };
-    let disk = if is_system { "their own disk, `$HOME`" } else { "`machine.folder()`" };
-    (!shown.is_empty()).then(|| {
-        format!(
-            "outside {disk}, where no fault strikes and all machines share the files: {}{more}",
-            shown.join(", ")
-        )
-    })
+/// Returns the verdict of a case that has failed after a machine has read a file in `/tmp` which
+/// another's power loss has damaged. The file may be data, or the test's own record of events.
+pub(crate) fn doubt_failure(note: &Path, signature: &str) -> Verdict {
+    Verdict::Unknown(format!(
+        "the case fails with {signature}, but a power loss has damaged {note:?}, which others \
+         read too. If that is data, keep it on its machine's own disk. If it is a note, sync it, \
+         or set `allow_unchecked = [{note:?}]`"
+    ))
 }

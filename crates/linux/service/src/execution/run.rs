@@ -20,7 +20,7 @@ mod time_limit;
 use super::faults::{preemptions, probes};
 use super::findings::evidence::assumptions;
 use super::findings::panics::{self, block_on};
-use super::findings::{limits, statics};
+use super::findings::{statics, strays};
 use super::machines::runtimes;
 use super::planning::snapshots;
 use super::secrets::{SECRETS, Secrets};
@@ -197,7 +197,6 @@ fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
 
 /// Collects what only the kernel knows about a run, before the simulation ends.
 fn collect_facts(state: &mut State, ended_at: u64) {
-    limits::add_stray_writes(&mut state.findings, &state.topology);
     state.add_assumptions();
     let State { input, topology, faults, trace, findings, .. } = state;
 
@@ -239,6 +238,7 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     let State { input, faults, clients, trace, findings, .. } = state;
     let mut verdict = trace.final_verdict().or(findings.take_verdict()).unwrap_or(of_body);
     statics::check(&input.options, findings, &mut verdict);
+    strays::check_strays(findings, &mut verdict);
 
     if let Some(anomaly) = failure_of(&mut verdict, &mut clients.answers) {
         if let Some(panic) = trace.first_panic.as_ref().filter(|_| !input.options.is_plain) {

@@ -2,16 +2,13 @@
 //! has a flaw which the test allows. Each says what to change.
 
 use crate::evidence::rules::Campaign;
-use crate::evidence::strays::stray_warning;
 use crate::evidence::{Count, Fact};
 use explorer::story::plural;
 
 impl Campaign<'_> {
     /// Returns the warnings about mistakes that may have weakened the test.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let stray = stray_warning(self.totals.facts.keys(), self.options.client_kind, false);
-        let mut warnings = Vec::from_iter(stray.map(|warning| format!("nodes wrote {warning}")));
-
+        let mut warnings = Vec::new();
         for (fact, count) in &self.totals.facts {
             warnings.extend(self.warning_about(fact, count));
         }

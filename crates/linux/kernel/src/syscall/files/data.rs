@@ -207,6 +207,7 @@ fn read_regular(
     call.enter_disk(Syscall::Read, opened.inode)?;
     let reads_contents = true;
     call.kernel.fs.note_sighting(call.here, opened.inode, reads_contents);
+    call.kernel.fs.note_read(call.here, opened.inode);
 
     if opened.has(libc::O_DIRECT) {
         // A direct read does not see the cached pages of a failed sync.

@@ -31,7 +31,7 @@ pub(super) use watch::*;
 use super::Call;
 use crate::descriptor::{Kind, OpenFile};
 use crate::errno::{Errno, Stop, SysResult, fail};
-use crate::fs::{Handle, Parent};
+use crate::fs::{Handle, Look, Parent};
 use crate::id::{FileId, Ino};
 use crate::memory::Addr;
 
@@ -120,6 +120,20 @@ impl Call<'_> {
         let path = self.path(path)?;
         let start = self.start(directory, &path)?;
         self.kernel.find(self.here, start, &path, flags & libc::AT_SYMLINK_NOFOLLOW == 0)
+    }
+
+    /// Like [`inode_at`](Self::inode_at), for a call that only asks about the file.
+    fn look_at(&mut self, directory: i32, path: Addr, flags: i32) -> SysResult<Ino> {
+        if self.names_descriptor(path, flags)? {
+            return self.start(directory, b"");
+        }
+        let path = self.path(path)?;
+        let start = self.start(directory, &path)?;
+        let found =
+            self.kernel.find(self.here, start, &path, flags & libc::AT_SYMLINK_NOFOLLOW == 0);
+        let inode = found.as_ref().ok().copied();
+        self.kernel.fs.note_look(self.here, start, &path, inode, Look::Status);
+        found
     }
 
     /// Returns whether an `*at` call targets its descriptor itself, by `AT_EMPTY_PATH`.

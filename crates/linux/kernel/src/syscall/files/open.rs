@@ -5,7 +5,7 @@ use crate::descriptor::Kind;
 use crate::disk::Write;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::file::File;
-use crate::fs::{Body, Parent};
+use crate::fs::{Body, Look, Parent};
 use crate::id::Ino;
 use crate::memory::Addr;
 use crate::scheduler::Channel;
@@ -56,7 +56,13 @@ pub(crate) fn openat(
     call.check_descriptors(1)?;
     let start = call.start(directory, &path)?;
     let follow = !(has(O_NOFOLLOW) || has(O_CREAT) && has(O_EXCL));
-    let (at, found) = call.kernel.find_entry(here, start, &path, follow, has(O_CREAT))?;
+    let entry = call.kernel.find_entry(here, start, &path, follow, has(O_CREAT));
+    let may_read_old_data = flags & O_ACCMODE != O_WRONLY && !has(O_TRUNC | O_EXCL | O_UNNAMED);
+    if may_read_old_data {
+        let found = entry.as_ref().ok().and_then(|(_, found)| *found);
+        call.kernel.fs.note_look(here, start, &path, found, Look::Open);
+    }
+    let (at, found) = entry?;
     let inode = match found {
         None if has(O_CREAT) => {
             call.enter_name(Syscall::Create, &at.slot)?;

@@ -154,7 +154,7 @@ fn status_at(call: &mut Call<'_>, directory: i32, path: Addr, flags: i32) -> Sys
     if directory != AT_FDCWD && (no_path || call.names_descriptor(path, flags)?) {
         return descriptor_status(call, directory);
     }
-    let inode = call.inode_at(directory, path, flags)?;
+    let inode = call.look_at(directory, path, flags)?;
     Ok(inode_status(call, inode))
 }
 
@@ -254,7 +254,7 @@ pub(crate) fn faccessat2(
 ) -> SysResult {
     check_flags(mode, libc::R_OK | libc::W_OK | libc::X_OK)?;
     check_flags(flags, libc::AT_EACCESS | AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH)?;
-    let inode = call.inode_at(directory, path, flags)?;
+    let inode = call.look_at(directory, path, flags)?;
     match flags & libc::AT_EACCESS {
         0 => call.kernel.permit_as(&call.kernel.credentials().of_real_user(), inode, mode)?,
         _ => call.kernel.permit(inode, mode)?,

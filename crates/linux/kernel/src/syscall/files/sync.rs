@@ -114,6 +114,7 @@ pub(super) fn wait_for_sync(
     match call.progress.sync {
         _ if !call.kernel.fs.is_own(call.here, target.inode()) => {
             call.kernel.collect_stores(call.here, target.inode());
+            call.kernel.fs.sync_stray(call.here, target);
             Ok(true)
         }
         None => {

@@ -6,12 +6,12 @@
 //! - `failovers`: whether a replicated system has had to replace a machine
 //! - `invariants`: the claims of `agree` and `never_decreases`
 //! - `panics`: the panic hook, and the main futures that it watches
-//! - `limits`: writes outside the disks
+//! - `strays`: files outside the disks
 //! - `statics`: the statics that a test expects to share with its nodes
 
 pub(super) mod evidence;
 mod failovers;
 pub(super) mod invariants;
-pub(super) mod limits;
 pub(super) mod panics;
 pub(super) mod statics;
+pub(super) mod strays;

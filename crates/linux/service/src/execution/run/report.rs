@@ -4,7 +4,6 @@
 //! a search needs none of it, and a report for the user needs all, with logs and source lines.
 
 use super::Ended;
-use crate::execution::findings::limits;
 use crate::execution::state::order::SharedOrder;
 use crate::execution::state::trace::RunEvent;
 use crate::execution::state::{SharedRun, State};
@@ -133,7 +132,5 @@ fn find_drift(state: &State) -> Vec<String> {
 fn take_with_logs(state: &mut State, package: Option<&Path>) -> Vec<RunEvent> {
     let machines: Vec<_> = state.topology.kernel_ids().collect();
     let panics = std::mem::take(&mut state.trace.panics);
-    let mut events = logs::merge(state.take_events(package), panics, &machines);
-    limits::warn_of_stray_writes(&state.findings, &state.input, &mut events);
-    events
+    logs::merge(state.take_events(package), panics, &machines)
 }

@@ -6,6 +6,7 @@
 use super::contained::{Contained, command_of};
 use super::input::Input;
 use crate::lifecycle::{HealthTimes, Lifecycle, Status};
+use crate::scenario::solo_cases::TESTER;
 use crate::workload::{Errand, Life};
 use kernel::{Loss, Program, control};
 use node::NodeId;
@@ -115,6 +116,11 @@ impl Machine {
     /// Creates a node's machine in the kernel, with an empty disk.
     pub(super) fn new(node: NodeId, name: &str, ip: Ipv4Addr, input: &Input) -> Self {
         let id = control::machine(ip, name);
+        // No fault stops the tester, whose commands may write many temporary files.
+        if name != TESTER {
+            let paths = input.options.allow_unchecked.iter().map(PathBuf::from);
+            control::cover_strays(id, paths.filter(|path| path.is_absolute()).collect());
+        }
         // Only a run with a case has an origin for each node's first start.
         let boot = if input.is_first_run() { 0 } else { node.0.into() };
         Self {

@@ -194,7 +194,6 @@ impl State {
             }
             Activity::Preempt => self.trace.preempted.push(index),
             Activity::Error => self.findings.add(Fact::IoError),
-            Activity::Write => self.findings.add(Fact::DiskWrite),
             Activity::Stall => event.set_tag(Tag::Stall),
             Activity::Output => {
                 event.set_tag(Tag::Log);

@@ -47,8 +47,6 @@ pub(crate) struct Composed {
     pub(crate) hashed: BTreeMap<String, String>,
     /// The services that `skip` leaves out.
     pub(crate) skipped: Vec<String>,
-    /// The volumes that are on no machine's disk, each with the servers that may write it.
-    pub(crate) diskless: Vec<(String, Vec<String>)>,
     /// The secrets from `.env` and `env_file`, with their names.
     pub(crate) private: Vec<(String, String)>,
     /// The lines for the report.

@@ -87,7 +87,6 @@ pub(super) fn apply(system: &mut System) -> Result<(), Mistake> {
     system.composed = Composed {
         skipped,
         private: config.secrets,
-        diskless: volumes.diskless(),
         unread: unlisted_override(&paths),
         builds: build::Plan {
             files: paths,

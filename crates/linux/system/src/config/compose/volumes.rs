@@ -12,10 +12,8 @@
 use super::Services;
 use super::service::Service;
 use crate::config::file::File;
-use crate::shell;
 use service::Container;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 /// The users of each volume, by its source.
 pub(super) struct Volumes<'a> {
@@ -80,18 +78,5 @@ impl<'a> Volumes<'a> {
             });
         }
         container
-    }
-
-    /// Returns the volumes that several servers may write, each with their names.
-    pub(super) fn diskless(&self) -> Vec<(String, Vec<String>)> {
-        let mut diskless = Vec::new();
-        for (source, writers) in self.writers.iter().filter(|(_, writers)| writers.len() > 1) {
-            let name = match Path::new(source).strip_prefix(shell::project()) {
-                Ok(inside) => format!("./{}", inside.display()),
-                Err(_) => (*source).to_owned(),
-            };
-            diskless.push((name, writers.iter().copied().map(str::to_owned).collect()));
-        }
-        diskless
     }
 }

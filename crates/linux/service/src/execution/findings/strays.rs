@@ -1,0 +1,33 @@
+//! Applies what the kernel knows about the files that machines write outside their disks.
+
+use crate::evidence::Fact;
+use crate::evidence::strays::doubt_failure;
+use crate::execution::state::State;
+use crate::execution::state::findings::Findings;
+use checkers::Verdict;
+use kernel::{StrayDoubts, control};
+
+/// The maximum number of files to report for one case.
+const MAX_PATHS: usize = 5;
+
+/// Records the files that faults could not reach, and withdraws a violation that a damaged note may
+/// have caused.
+pub(in crate::execution) fn check_strays(findings: &mut Findings, verdict: &mut Verdict) {
+    let StrayDoubts { unreached, damaged_notes } = control::stray_doubts();
+    for path in unreached.iter().take(MAX_PATHS) {
+        findings.add(Fact::UnreachedFile(path.display().to_string()));
+    }
+    if let Some((note, anomaly)) = damaged_notes.first().zip(verdict.anomaly()) {
+        *verdict = doubt_failure(note, &anomaly.signature());
+    }
+}
+
+/// Like [`check_strays`], for the failures of the first run, in which a script can cut the power.
+pub(in crate::execution) fn check_first_run(state: &mut State) {
+    let damaged_notes = control::stray_doubts().damaged_notes;
+    if let Some((note, failure)) = damaged_notes.first().zip(state.driven.failures.first()) {
+        let verdict = doubt_failure(note, &failure.signature());
+        state.driven.failures.clear();
+        state.found(verdict);
+    }
+}
