@@ -6,6 +6,9 @@ use world::{FaultKind, Faults};
 /// The engine's name in repros.
 pub const NAME: &str = "service";
 
+/// The name of the machine on which a solo test runs.
+pub(crate) const TESTER: &str = "tester";
+
 /// The metric of the time from a request to its reply.
 pub const LATENCY: &str = "latency";
 
@@ -65,6 +68,17 @@ pub(crate) fn kinds_with_default(list: &str, default: Faults) -> Result<Faults, 
     Ok(if list.trim_matches([',', ' ']).is_empty() { default } else { kinds })
 }
 
+/// Returns whether the group `server` is a dependency of the group `caller`.
+///
+/// Groups whose names differ only in a final number are one cluster, because a Compose file needs a
+/// service for each member, such as `etcd1` and `etcd2`.
+pub(crate) fn is_dependency(caller: &str, server: &str) -> bool {
+    fn cluster(group: &str) -> &str {
+        group.trim_end_matches(|letter: char| letter.is_ascii_digit()).trim_end_matches(['-', '_'])
+    }
+    cluster(caller) != cluster(server) && caller != TESTER && server != TESTER
+}
+
 /// Picks one of `all`, which must not be empty.
 pub(crate) fn pick<T: Copy>(rng: &mut node::Rng, all: &[T]) -> T {
     all[rng.below(all.len() as u64) as usize]
@@ -104,6 +118,13 @@ mod tests {
             let json = serde_json::to_string(&set).expect("a list of names");
             assert_eq!(serde_json::from_str::<Faults>(&json).ok(), Some(set));
         }
+    }
+
+    #[test]
+    fn numbered_groups_are_one_cluster() {
+        assert!(is_dependency("shop", "pay") && is_dependency("web-1", "s3"));
+        assert!(!is_dependency("db", "db") && !is_dependency("etcd1", "etcd2"));
+        assert!(!is_dependency("node", "node-2") && !is_dependency(TESTER, "db"));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 
 use super::rules::{Campaign, Reason};
 use super::{Fact, Totals};
-use crate::scenario::faults::is_dependency;
+use crate::kinds::is_dependency;
 use serde::{Deserialize, Serialize};
 use world::parts::{DEPENDENCY_ERRORS, lists_error_reply};
 use world::{FaultKind, Faults};

@@ -5,14 +5,11 @@
 //! in their random numbers, in the order of threads, and in the faults that the test lists.
 
 use super::{Service, ServiceCase};
-use crate::kinds::{REPEATS, kinds_with_default, pick};
+use crate::kinds::{REPEATS, TESTER, kinds_with_default, pick};
 use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::{SERVICE_DEFAULT, fault_words};
 use world::{FaultKind, Faults, Network};
-
-/// The name of the machine on which a solo test runs.
-pub(crate) const TESTER: &str = "tester";
 
 /// Preemptions are at most this long, unless the test lists `pause`.
 pub(crate) const USUAL_PREEMPTION: Duration = Duration::from_millis(1);

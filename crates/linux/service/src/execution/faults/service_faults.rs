@@ -10,6 +10,7 @@ use crate::execution::state::faults::{Deployment, Started};
 use crate::execution::state::topology::ip;
 use crate::execution::state::trace::RunEvent;
 use crate::execution::state::{SharedRun, State};
+use crate::kinds;
 use crate::scenario::event::EventData;
 use crate::scenario::faults;
 use checkers::Verdict;
@@ -104,7 +105,7 @@ impl State {
     fn declare_dependencies(&self, node: NodeId) {
         let topology = &self.topology;
         let is_dependency = |other: &NodeId| {
-            faults::is_dependency(topology.group_name(node), topology.group_name(*other))
+            kinds::is_dependency(topology.group_name(node), topology.group_name(*other))
         };
         let servers = (0..topology.node_count() as u16).map(NodeId).filter(is_dependency);
         let servers = servers.map(|server| topology[server].id).collect();

@@ -5,8 +5,8 @@
 
 use super::contained::{Contained, command_of};
 use super::input::Input;
+use crate::kinds::TESTER;
 use crate::lifecycle::{HealthTimes, Lifecycle, Status};
-use crate::scenario::solo_cases::TESTER;
 use crate::workload::{Errand, Life};
 use kernel::{Loss, Program, control};
 use node::NodeId;

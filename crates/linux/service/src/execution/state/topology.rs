@@ -10,7 +10,7 @@
 use super::input::Input;
 use super::machine::{Code, Machine};
 use super::membership::{Membership, Stage};
-use crate::scenario::solo_cases::TESTER;
+use crate::kinds::TESTER;
 use crate::scenario::{Group, Name, names, role, roles};
 use kernel::control;
 use node::NodeId;

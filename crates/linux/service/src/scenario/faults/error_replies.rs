@@ -5,9 +5,9 @@
 //! nothing between them, and may trust each other's statuses. A test's clients were written
 //! for the statuses of its own servers. A test that lists the fault gets it on all calls.
 
+use crate::kinds::is_dependency;
 use crate::scenario::config::Config;
 use crate::scenario::programs::MAX_OUTAGE;
-use crate::scenario::solo_cases::TESTER;
 use crate::scenario::{Group, Service};
 use std::time::Duration;
 use world::parts::{Breakage, ErrorStatus, lists_error_reply};
@@ -25,20 +25,9 @@ const LONGEST_FOR_REQUESTS: Duration = Duration::from_mins(4);
 /// An error of a test that lists the fault may last this long, however short its other faults are.
 const LISTED_LENGTH: Duration = Duration::from_mins(1);
 
-/// Returns whether the group `server` is a dependency of the group `caller`.
-///
-/// Groups whose names differ only in a final number are one cluster, because a Compose file needs a
-/// service for each member, such as `etcd1` and `etcd2`.
-pub(crate) fn is_dependency(caller: &str, server: &str) -> bool {
-    fn cluster(group: &str) -> &str {
-        group.trim_end_matches(|letter: char| letter.is_ascii_digit()).trim_end_matches(['-', '_'])
-    }
-    cluster(caller) != cluster(server) && caller != TESTER && server != TESTER
-}
-
 /// Returns whether a fault is an error that no number of retries overcomes.
 pub(crate) fn outlasts_caller(kind: &Kind) -> bool {
-    matches!(kind, Kind::Break { breakage: Breakage::Answer { repeats, .. }, .. } if *repeats > SOME_REPEATS)
+    super::repeats(&mut kind.clone()).is_some_and(|repeats| *repeats > SOME_REPEATS)
 }
 
 impl Service {
@@ -83,11 +72,4 @@ impl Service {
         };
         Breakage::Answer { status, repeats, lasts, only_dependencies }
     }
-}
-
-#[test]
-fn numbered_groups_are_one_cluster() {
-    assert!(is_dependency("shop", "pay") && is_dependency("web-1", "s3"));
-    assert!(!is_dependency("db", "db") && !is_dependency("etcd1", "etcd2"));
-    assert!(!is_dependency("node", "node-2") && !is_dependency(TESTER, "db"));
 }

@@ -6,7 +6,7 @@ mod error_replies;
 
 pub(super) use draw::{choose, draw};
 pub use error_replies::OUTLASTING_REPEATS;
-pub(crate) use error_replies::{is_dependency, outlasts_caller};
+pub(crate) use error_replies::outlasts_caller;
 
 use super::ServiceCase;
 use node::NodeId;
