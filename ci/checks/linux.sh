@@ -77,9 +77,8 @@ check_syscalls() {
 # Runs small services, correct and broken, on the simulated kernel and on the real one.
 check_like_linux() {
   local aside=(
-    # Closures share statics, and a spin without system calls cannot be preempted.
-    finds_state_only_in_a_static finds_machines_that_share_a_static holds_tracing_init
-    holds_rayon_after_a_crash holds_static_lock holds_spin_on_an_atomic
+    # A spin without system calls cannot be preempted.
+    holds_spin_on_an_atomic
     # These need an option, or get a warning.
     holds_caught_panic holds_block_in_place finds_append_outside_the_folder
     # These wait for a race on the real kernel.

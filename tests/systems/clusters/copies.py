@@ -11,6 +11,7 @@ from member import BUG, INDEX, ask, load, save, serve
 lock = RLock()
 numbers = set((load("numbers") or "").split())
 members = set((load("members") or os.environ["TRIBUNAL_MEMBERS"]).split())
+is_restart = load("members") is not None
 is_complete = "TRIBUNAL_JOINED" not in os.environ or load("complete") is not None
 
 
@@ -43,6 +44,8 @@ def compact() -> None:
 
 def change(verb: str, member: str) -> None:
     global members
+    if BUG == "stays closed" and is_restart and verb == "enter":
+        raise OSError("a change is in progress")
     with lock:
         changed = members | {member} if verb == "enter" else members - {member}
         save("members", " ".join(sorted(changed)))

@@ -98,6 +98,20 @@ fn an_operation_that_never_succeeds_makes_the_verdict_unknown() {
 }
 
 #[test]
+fn a_doubt_makes_its_seed_unknown_too() {
+    let project = Project::of_client("checked", "final = \"[ 1 = 2 ]\\ntrue\"");
+    let words = ["`final` goes on if `[ 1 = 2 ]` fails", "allow_unchecked = [\"statuses\"]"];
+    let search = project.run("test --seeds 2").exits(2);
+
+    let seed = search.out.split_once(" --seed ").and_then(|(_, rest)| rest.lines().next());
+    let rerun = format!("test --seed {}", seed.expect("a rerun line"));
+    project.expect(&rerun, 2, &words);
+
+    project.set("allow_unchecked = ['statuses']");
+    project.expect(&rerun, 0, &["unchecked  in 1 of 1 case, `final` goes on"]);
+}
+
+#[test]
 #[ignore = "slow"]
 fn results_that_nobody_judges_make_the_verdict_unknown() {
     let adds = "entry invoke add 1; entry ok add 1; entry invoke read; entry ok read [1]";

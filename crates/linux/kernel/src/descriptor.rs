@@ -1,9 +1,9 @@
 //! File descriptors, and the open files that they refer to.
 //!
 //! A simulated process is either a Rust closure that runs in the real process, or a separate
-//! program. All closures share one descriptor table, because they share statics, which can hold
-//! descriptors. Each entry belongs to the machine that opened it, and is closed when that machine's
-//! process ends. Each process of a program has its own table.
+//! program. All closures share one descriptor table, because they share the heap, whose values can
+//! hold descriptors. Each entry belongs to the machine that opened it, and is closed when that
+//! machine's process ends. Each process of a program has its own table.
 
 use crate::epoll::{Epoll, Watcher};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};

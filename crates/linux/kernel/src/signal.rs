@@ -1,8 +1,7 @@
 //! Signal masks, and the signals that a closure (code under test that runs in our own process)
 //! sends to itself. Signals to separate programs are in `program::signals`.
 //!
-//! Closures share their signal handlers across all machines, just as they share the statics that
-//! the handlers use.
+//! Each process of a closure has its own handlers, as it has the statics that they use.
 
 use crate::id::ThreadId;
 use crate::memory::plain;

@@ -30,7 +30,9 @@ const WHY: &str = "service tests need Linux with glibc: use a container";
 pub use std::process::exit;
 
 /// Does nothing.
-pub fn prepare_process(_: &str, _: &Path, _: &[*const ()]) {}
+pub fn prepare_process(_: &str, _: &Path, _: &[*const ()]) -> Result<(), String> {
+    Ok(())
+}
 
 pub(crate) fn capture_logs() {}
 

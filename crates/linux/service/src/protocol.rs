@@ -1,7 +1,7 @@
 //! The messages between the engine and its fork servers.
 
 use crate::evidence::Evidence;
-use crate::evidence::liveness::Liveness;
+use crate::evidence::liveness::{Excused, Liveness};
 use crate::evidence::recovery::{Controls, Observed};
 use crate::options::Varied;
 use crate::scenario::FirstRun;
@@ -66,6 +66,10 @@ pub(crate) struct Attempt {
     pub(crate) serial: Option<Serial>,
     /// See [`Run::Patient`](crate::judging::Run::Patient).
     pub(crate) error_shapes: Vec<u64>,
+    /// What the final checks of a Rust test accept.
+    pub(crate) excused: Excused,
+    /// The groups that a control may restart, to see whether that makes them work again.
+    pub(crate) restartable: Vec<String>,
     /// Whether the clients start after the shared start. See `engine::late_clients`.
     pub(crate) has_late_clients: bool,
     /// Whether the run ends as soon as it knows whether it needs late clients. Such a run does not

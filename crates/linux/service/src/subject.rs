@@ -262,7 +262,7 @@ impl Subject for Trials<'_> {
         self.service.ledger.clear();
         self.service.ledger.set_patterns(budget);
         let mut rerun = self.on.rerun(seed, budget)?;
-        self.judge(&mut rerun.report, |campaign| Vec::from_iter(campaign.nothing_checked()));
+        self.judge(&mut rerun.report, |campaign| campaign.reasons_of_case());
         Ok(rerun)
     }
 

@@ -209,8 +209,10 @@ pub struct Summary {
     pub build_advice: Option<String>,
     /// The entries of [`Budget::except`] that no case has matched, if a whole sweep has run.
     pub unmatched: Vec<String>,
-    /// The seed of a case that shows why the verdict is unknown.
+    /// The seed of a case that shows why the verdict is unknown, and is unknown by itself too.
     pub seed: Option<SeedToken>,
+    /// The seed of one of the many cases that together make the verdict unknown.
+    pub example: Option<SeedToken>,
     /// The failures of the test's first run, which precedes the cases and so cannot be saved.
     pub first_run: Vec<Anomaly>,
     /// What the cases have checked, for the report in JSON.

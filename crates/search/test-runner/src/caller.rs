@@ -122,13 +122,18 @@ impl Caller {
 
     /// Formats the report's line with the command that runs this seed alone.
     pub(crate) fn rerun_line(&self, seed: SeedToken) -> String {
+        format!("  rerun    {}", self.seed_command(seed))
+    }
+
+    /// Returns the command that runs the case of one seed.
+    pub(crate) fn seed_command(&self, seed: SeedToken) -> String {
         let test = match self {
             Self::Command { rerun: Some(command), .. } => command.clone(),
             Self::Command { program, arguments, .. } => {
-                return format!("  rerun    {program} {arguments} --seed {seed}");
+                return format!("{program} {arguments} --seed {seed}");
             }
             Self::Test { rerun: Some(command), .. } => {
-                return format!("  rerun    {command} --seed {seed}");
+                return format!("{command} --seed {seed}");
             }
             Self::Test { name, .. } => invocation::cargo_test(Some(name)),
             Self::Scenario(call) => {
@@ -138,7 +143,7 @@ impl Caller {
                 if *call > 1 { format!("TRIBUNAL_CALL={call} {test}") } else { test }
             }
         };
-        format!("  rerun    TRIBUNAL_SEED={seed} {test}")
+        format!("TRIBUNAL_SEED={seed} {test}")
     }
 }
 

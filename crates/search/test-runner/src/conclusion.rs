@@ -197,8 +197,10 @@ impl Conclusion<'_> {
         }
 
         lines.extend(self.saved_case_notes(verdict));
-        if let (Verdict::Unknown(_), Some(seed)) = (verdict, self.summary.seed) {
-            lines.push(caller.rerun_line(seed));
+        if let Verdict::Unknown(_) = verdict {
+            let Summary { seed, example, .. } = self.summary;
+            let example = example.map(|seed| format!("  example  {}", caller.seed_command(seed)));
+            lines.extend(seed.map(|seed| caller.rerun_line(seed)).or(example));
         }
         if verdict.is_violated() && report.interrupted {
             let cases = plural(report.cases as usize, "case");

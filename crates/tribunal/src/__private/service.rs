@@ -65,7 +65,7 @@ fn run<'a>(
 ) -> Result<String, String> {
     if Role::current().is_some() {
         service::configure(*options);
-        service::prepare_process(test.name, Path::new(test.manifest), code);
+        service::prepare_process(test.name, Path::new(test.manifest), code)?;
     }
     service::supported().map_err(|why| format!("{}: {why}", test.name))?;
     test_runner::run(&ServiceTest { test, options, body })

@@ -7,6 +7,7 @@ use super::{Ask, asks, count, counted, failure, named};
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -15,7 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tribunal::checkers::linearizable;
 use tribunal::checkers::models::{FetchAndAdd, FetchAndAddOp, Fetched};
-use tribunal::prelude::{Just, Verdict};
+use tribunal::prelude::{Deserialize, Just, Serialize, Verdict, prop_oneof};
 use tribunal::{Client, Failure, Request, Trial};
 
 /// Handles each connection in a task of its own.
@@ -120,12 +121,15 @@ async fn breaker(trial: Trial, open_for: Duration, stock: u32) -> Verdict {
         })
     });
 
-    let ask = async |client: Client, op: Ask| match counted(client, op).await? {
+    trial.clients(1, asks, refused_at_zero).await;
+    Verdict::Holds
+}
+
+async fn refused_at_zero(client: Client, op: Ask) -> Result<(), Failure> {
+    match counted(client, op).await? {
         0 => Err(Failure::Fail("refused".into())),
         _ => Ok(()),
-    };
-    trial.clients(1, asks, ask).await;
-    Verdict::Holds
+    }
 }
 
 reports!(a_server_that_gives_only_errors_fails, {faults: "reset"}, {},
@@ -134,8 +138,91 @@ reports!(a_server_that_gives_only_errors_fails, {faults: "reset"}, {},
 reports!(errors_for_a_minute_are_no_failure, {faults: "reset"}, {allow_unchecked: &["reset"]},
     |trial| breaker(trial, Duration::from_secs(60), u32::MAX), ["HOLDS"]);
 
-reports!(errors_that_come_without_faults_are_no_failure, {faults: "pause"}, {allow_unchecked: &["pause"]},
-    |trial| breaker(trial, Duration::ZERO, 4), ["HOLDS", "unchecked  whether the service works again"]);
+reports!(errors_that_no_restart_can_explain_are_unknown, {faults: "pause"}, {allow_unchecked: &["pause"]},
+    |trial| breaker(trial, Duration::ZERO, 4), ["UNKNOWN", "a leak, or a stock that has run out"]);
+
+reports!(errors_that_a_restart_cures_are_a_leak, {faults: "crash"}, {},
+    |trial| breaker(trial, Duration::ZERO, 4), ["VIOLATED   no recovery", "a restart cures it"]);
+
+reports!(a_stock_that_has_run_out_is_no_failure, {faults: "crash"}, {allow_unchecked: &["crash"]},
+    async |trial: Trial| {
+        // A captured value survives a crash, as a database would.
+        let stock = Arc::new(Mutex::new(4_u32));
+        trial.node("server").serve(move |address| {
+            let stock = stock.clone();
+            serve(address, move |mut stream| {
+                let stock = stock.clone();
+                async move {
+                    stream.read_u8().await?;
+                    let left = {
+                        let mut stock = stock.lock().expect("no panic");
+                        *stock = stock.saturating_sub(1);
+                        *stock
+                    };
+                    stream.write_u32(left).await
+                }
+            })
+        });
+        trial.clients(1, asks, refused_at_zero).await;
+        Verdict::Holds
+    },
+    ["HOLDS"]);
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(crate = "tribunal::serde")]
+enum Access {
+    Get,
+    Put,
+}
+
+/// Replicas that answer each request with what `answer` returns for their index, the request, and
+/// whether a client has left one of them without a request. An answer of 0 is a success.
+async fn replicas(trial: Trial, answer: fn(usize, Access, bool) -> u8) -> Verdict {
+    for (index, machine) in trial.nodes("server", 2..=2).iter().enumerate() {
+        machine.serve(move |address| {
+            let is_hit = Arc::new(AtomicBool::new(false));
+            serve(address, move |mut stream| {
+                let is_hit = is_hit.clone();
+                async move {
+                    let request = stream.read_u8().await;
+                    is_hit.fetch_or(request.is_err(), SeqCst);
+                    let access = if request? == 0 { Access::Get } else { Access::Put };
+                    stream.write_u8(answer(index, access, is_hit.load(SeqCst))).await
+                }
+            })
+        });
+    }
+
+    let ask = async |client: Client, access: Access| {
+        let mut stream = TcpStream::connect(client.server).await?;
+        stream.write_u8(access as u8).await?;
+        match stream.read_u8().await? {
+            0 => Ok(()),
+            1 => Err(Failure::Fail("not the leader".into())),
+            _ => Err(Failure::Fail("read-only".into())),
+        }
+    };
+    trial.clients(2, || prop_oneof![Just(Access::Get), Just(Access::Put)], ask).await;
+    Verdict::Holds
+}
+
+reports!(one_kind_that_fails_on_one_server_is_found, {faults: "reset"}, {},
+    |trial| replicas(trial, |index, access, is_hit| match access {
+        Access::Put if index == 1 && is_hit => 2,
+        _ => 0,
+    }),
+    ["VIOLATED   no recovery: Put has worked before", "`read-only` from server-2"]);
+
+reports!(a_follower_may_refuse_a_kind, {faults: "reset"}, {},
+    |trial| replicas(trial, |index, access, _| matches!((index, access), (1, Access::Put)).into()),
+    ["HOLDS"]);
+
+reports!(a_follower_excuses_no_leader, {faults: "reset"}, {},
+    |trial| replicas(trial, |index, access, is_hit| match access {
+        Access::Put => (index == 1 || is_hit).into(),
+        Access::Get => 0,
+    }),
+    ["VIOLATED   no recovery: Put has worked before", "from the service"]);
 
 // This is what Antithesis's SDK does, without its dependencies.
 reports!(a_false_assertion_of_the_sdk_fails, {seeds: 1}, {},
@@ -157,8 +244,13 @@ fn skipped_cases_are_not_counted() {
         trial.clients(1, asks, spawn).await;
         Verdict::Holds
     });
-    assert!(text.contains("not simulated") && text.contains("  tried    "), "{text}");
-    assert!(!text.contains("40 cases"), "{text}");
+    let tried = text.split_once("  tried    ").and_then(|(_, rest)| rest.split(' ').next());
+    let tried: usize = tried.and_then(|count| count.parse().ok()).expect(&text);
+
+    // Three halts in a row end the search, and each other job may have one more case in progress.
+    let jobs = std::thread::available_parallelism().expect("a number of cores").get();
+    assert!(text.contains("not simulated") && (3..3 + jobs).contains(&tried), "{text}");
+    assert!(text.contains(&format!("unknown  {tried} of {tried} cases")), "{text}");
 }
 
 reports!(the_first_tolerated_panic_is_shown, {seeds: 1, faults: "none"}, {allow_caught_panics: true},

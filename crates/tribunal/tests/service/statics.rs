@@ -209,6 +209,20 @@ reports!(a_client_that_watches_a_static_is_unknown, {seeds: 5, faults: "none"}, 
     },
     ["UNKNOWN", "IS_BROKEN"]);
 
+reports!(a_body_that_waits_for_a_static_before_its_clients_names_it, {seeds: 1, deadline_s: 30}, {},
+    async |trial: Trial| {
+        static IS_READY: AtomicBool = AtomicBool::new(false);
+        trial.node("server").serve(|address| {
+            IS_READY.store(true, SeqCst);
+            count(address)
+        });
+        while !IS_READY.load(SeqCst) {
+            sleep(Duration::from_secs(1)).await;
+        }
+        numbers_are_unique(trial).await
+    },
+    ["`shared_statics = [\"IS_READY\"]`"]);
+
 reports!(a_body_that_configures_a_static_is_unknown, {seeds: 5, faults: "none"}, {},
     async |trial: Trial| {
         static PLANTS_BUG: AtomicBool = AtomicBool::new(false);

@@ -6,7 +6,7 @@
 
 use super::processes::{Processes, hash};
 use crate::kinds::ALL_KINDS;
-use crate::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
+use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
 use crate::scenario::config::Config;
 use crate::scenario::text::parse_case;
 use crate::scenario::timing::FINISH_TIMEOUT;
@@ -17,6 +17,15 @@ use world::{Call, FaultKind, Faults};
 /// The most controls to remember.
 const MAX_CONTROLS: usize = 1000;
 
+/// What tells the cached controls apart.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct ControlKey {
+    /// The hash of the case's text.
+    case: u64,
+    serial: Option<Serial>,
+    is_patient: bool,
+}
+
 impl Processes {
     /// Returns the run of a case without its faults. Results are cached, because cases that differ
     /// only in their faults, as many do while shrinking, have the same control.
@@ -26,9 +35,21 @@ impl Processes {
         case: ServiceCase,
         serial: Option<Serial>,
     ) -> Ran {
+        self.control_with(request, case, Attempt { serial, ..Attempt::default() })
+    }
+
+    /// Like [`control`](Self::control), with the serial run and the patience of `attempt`.
+    pub(super) fn control_with(
+        &self,
+        request: &Request,
+        case: ServiceCase,
+        attempt: Attempt,
+    ) -> Ran {
         let mut request = control_request(request, case);
-        let key = (hash(&request.case), serial.clone());
-        request.attempt.serial = serial;
+        let is_patient = attempt.patience != Patience::None;
+        let key =
+            ControlKey { case: hash(&request.case), serial: attempt.serial.clone(), is_patient };
+        request.attempt = Attempt { omitted: ALL_KINDS, ..attempt };
 
         if let Some(known) = self.memory().controls.get(&key) {
             return known.clone();
@@ -49,6 +70,10 @@ impl Processes {
         let (operations, _) = ran.outcome.operations;
         if !ran.outcome.verdict.holds() || operations == 0 {
             return None;
+        }
+
+        if let Some(doubt) = ran.evidence.unsettled_doubt(self.options.allow_unchecked) {
+            return Some(doubt);
         }
 
         // A function that never works, say because its URL is wrong, cannot reveal a bug.

@@ -1,7 +1,9 @@
 //! Decides whether a Rust test's [`Suspicion`], that a server is stuck, is a violation.
 //!
 //! 1. *Controls*, which are runs without faults, may *excuse* the suspicion:
-//!    - Errors are excused if each operation gets errors there too, as at a follower.
+//!    - A kind of operation may fail on as many servers as it does there, as at followers. If that
+//!      is all of them, it must also get the same errors there, or the case keeps a doubt.
+//!    - If nothing works at all, a restart must not cure that, because it would be a leak.
 //!    - A wait is excused if the operation waits there too, and another operation ends that wait,
 //!      as a `push` does for a `pop`. If none is seen to end it, the case counts as unchecked,
 //!      unless the whole service hangs: then no operation is left that could end it.
@@ -11,7 +13,9 @@
 use super::controls::case_as_run;
 use super::processes::Processes;
 use crate::evidence::Fact;
-use crate::evidence::liveness::{Excuse, Liveness, shape};
+use crate::evidence::doubts::Refusal;
+use crate::evidence::liveness::{Excuse, Excused, Exhaustion, FinalCheck, Suspicion, shape};
+use crate::evidence::recovery;
 use crate::protocol::{Attempt, Patience, Ran, Request};
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{ServiceCase, starts};
@@ -19,6 +23,7 @@ use checkers::Verdict;
 use explorer::Data;
 use explorer::output::one_line;
 use node::NodeId;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use world::{Call, Network, Seed};
@@ -40,60 +45,53 @@ const MAX_RELEASERS: usize = 8;
 /// The time between two of those, in which the others can begin to wait again.
 const RELEASE_PERIOD: Duration = Duration::from_millis(200);
 
+const LEAK_NOTE: &str = "\n  note     the same happens after many operations without any fault, and \
+    a restart cures it, so the service leaks something";
+
 impl Processes {
-    /// Returns the final result of a Rust test's case, given its `first` run.
-    pub(super) fn check_liveness(&self, request: &Request, first: Ran) -> Ran {
-        let first = self.excuse(request, first);
-        if first.liveness.suspicion.is_none() {
-            return first;
-        }
+    /// Returns the final result of a Rust test's case, given its first run.
+    pub(super) fn check_liveness(&self, request: &Request, mut ran: Ran) -> Ran {
+        let mut attempt = request.attempt.clone();
+        let mut facts = Vec::new();
 
-        let attempt = Attempt { patience: Patience::Waits, ..request.attempt.clone() };
-        let mut ran = self.excuse(request, self.run_once(Request { attempt, ..request.clone() }));
-        if let Some(suspicion) = ran.liveness.suspicion.take() {
-            ran.outcome.verdict = Verdict::Violated(suspicion.anomaly);
-        }
-        ran
-    }
+        // Each rerun has more excuses than the one before, so this ends.
+        while !ran.liveness.suspicions.is_empty() {
+            let is_patient = attempt.patience == Patience::Waits;
+            let Some(case) = case_as_run(request, &ran) else {
+                ran.outcome.verdict = Verdict::Unknown("a case could not be rebuilt".into());
+                break;
+            };
 
-    /// Withdraws a run's suspicion if controls excuse it.
-    fn excuse(&self, request: &Request, mut ran: Ran) -> Ran {
-        let Some(suspicion) = &ran.liveness.suspicion else { return ran };
-        let Some(case) = case_as_run(request, &ran) else { return ran };
-
-        let controls = Controls { engine: self, request, case: &case, servers: &suspicion.servers };
-        let shapes = ops_of(&case, &suspicion.shapes);
-        let waits_alone = |op: &&Data| controls.has_silence(&[op]);
-        let waiter = match &suspicion.excuse {
-            Excuse::Nothing => None,
-            &Excuse::AllErr { is_everyone } => {
-                // The first control is cheap, because many cases share it. An error that depends on
-                // the data, such as "sold out", may need all of the case's operations.
-                let all = Vec::from_iter(case.calls.iter().map(|call| &call.op));
-                if [shapes, all].iter().any(|ops| controls.has_errors(ops, is_everyone)) {
-                    ran.liveness.suspicion = None;
-                    ran.evidence.facts.extend(is_everyone.then_some(Fact::MayRefuse));
+            let mut standing = None;
+            for mut suspicion in std::mem::take(&mut ran.liveness.suspicions) {
+                let controls = Controls {
+                    engine: self,
+                    request,
+                    case: &case,
+                    servers: suspicion.servers.clone(),
+                    is_patient,
+                    is_down: ran.liveness.is_down,
+                    facts: RefCell::default(),
+                };
+                if controls.excuse(&mut suspicion, &mut attempt.excused) {
+                    facts.extend(controls.facts.into_inner());
+                } else {
+                    standing.get_or_insert(suspicion.anomaly);
                 }
-                return ran;
             }
-            Excuse::AllWait { .. } if shapes.iter().all(waits_alone) => shapes.first().copied(),
-            Excuse::AllWait { .. } => None,
-            // An operation may also wait only after another one, as when that closes a gate.
-            Excuse::SomeWait(silent) => shapes.iter().copied().find(waits_alone).or_else(|| {
-                let mut waiters = ops_of(&case, silent).into_iter().rev().take(MAX_WAITERS);
-                waiters.find(|op| controls.waits_after_another(op))
-            }),
-        };
 
-        let Some(op) = waiter else { return ran };
-        let is_standby = matches!(suspicion.excuse, Excuse::AllWait { is_everyone: false });
-        if !is_standby && !controls.can_be_ended(op) {
-            if matches!(suspicion.excuse, Excuse::AllWait { .. }) {
-                return ran;
+            match standing {
+                Some(anomaly) if is_patient => {
+                    ran.outcome.verdict = Verdict::Violated(anomaly);
+                    break;
+                }
+                // Only a patient run leaves out the checks that follow a suspicion.
+                None if !is_patient => break,
+                _ => attempt.patience = Patience::Waits,
             }
-            ran.evidence.facts.insert(Fact::MayWait(one_line(&controls.show(op))));
+            ran = self.run_once(Request { attempt: attempt.clone(), ..request.clone() });
         }
-        ran.liveness.suspicion = None;
+        ran.evidence.facts.extend(facts);
         ran
     }
 }
@@ -114,30 +112,132 @@ struct Controls<'a> {
     engine: &'a Processes,
     request: &'a Request,
     case: &'a ServiceCase,
-    servers: &'a [NodeId],
+    servers: Vec<NodeId>,
+    /// Whether the case has had all its time. Only then may an excuse leave a doubt about errors.
+    is_patient: bool,
+    /// Whether nothing works in the case.
+    is_down: bool,
+    /// The doubts that an excuse leaves, and what may settle those of other cases.
+    facts: RefCell<Vec<Fact>>,
 }
 
 impl Controls<'_> {
-    fn show(&self, op: &Data) -> String {
-        (self.engine.workload.show)(op).unwrap_or_default()
+    /// Returns whether the controls excuse a suspicion, and then adds it to `excused`.
+    fn excuse(&self, suspicion: &mut Suspicion, excused: &mut Excused) -> bool {
+        let Excuse::Fails { call, servers, errors } = &suspicion.excuse else {
+            let is_excused = self.excuses_wait(suspicion);
+            match suspicion.check {
+                FinalCheck::Recovery => excused.has_waits |= is_excused,
+                FinalCheck::Abandoned => excused.has_open_requests |= is_excused,
+            }
+            return is_excused;
+        };
+
+        let [op] = ops_of(self.case, &[*call])[..] else { return false };
+        if !self.excuses_failures(op, *servers, errors) {
+            return false;
+        }
+        match self.is_down.then(|| self.exhaustion()) {
+            None | Some(Exhaustion::Durable) => {}
+            Some(Exhaustion::Leak) => {
+                suspicion.anomaly.message += LEAK_NOTE;
+                return false;
+            }
+            // A rate limit, for example, ends by itself.
+            Some(Exhaustion::None) if !self.is_patient => return false,
+            Some(Exhaustion::None | Exhaustion::Unexplained) => self.add(Fact::MayRefuse),
+        }
+        excused.failures.insert(shape(&self.show(op)), *servers);
+        true
     }
 
-    /// Returns whether each shape of these operations gets an error at some point: at every server,
-    /// or at any one. A control without a verdict counts as having errors.
-    fn has_errors(&self, ops: &[&Data], at_every_server: bool) -> bool {
-        let case = self.control_case(ops);
-        let control = self.engine.control(self.request, case.clone(), None);
-        let Liveness { errors, silent, .. } = &control.liveness;
+    fn excuses_wait(&self, Suspicion { excuse, shapes, .. }: &Suspicion) -> bool {
+        let shapes = ops_of(self.case, shapes);
+        let waits_alone = |op: &&Data| self.has_silence(&[op]);
+        let waiter = match excuse {
+            Excuse::AllWait { .. } if shapes.iter().all(waits_alone) => shapes.first().copied(),
+            // An operation may also wait only after another one, as when that closes a gate.
+            Excuse::SomeWait(silent) => shapes.iter().copied().find(waits_alone).or_else(|| {
+                let mut waiters = ops_of(self.case, silent).into_iter().rev().take(MAX_WAITERS);
+                waiters.find(|op| self.has_silence(&self.after_each(op)))
+            }),
+            Excuse::AllWait { .. } | Excuse::Nothing | Excuse::Fails { .. } => None,
+        };
+        let Some(op) = waiter else { return false };
 
-        let has_failed =
-            |call: &&Call<Data>| errors.contains(&call.id) || silent.contains(&call.id);
-        let failed = case.calls.iter().filter(has_failed);
-        let failed = BTreeSet::from_iter(failed.map(|call| (call.to, shape(&self.show(&call.op)))));
-        let fails_all = |to| ops.iter().all(|op| failed.contains(&(to, shape(&self.show(op)))));
+        // A standby waits by its role. The check of each kind counts how many servers do.
+        if matches!(excuse, Excuse::AllWait { is_everyone: false }) || self.can_be_ended(op) {
+            return true;
+        }
+        self.add(Fact::MayWait(one_line(&self.show(op))));
+        !matches!(excuse, Excuse::AllWait { .. })
+    }
 
-        let mut servers = self.targets().into_iter();
-        matches!(control.outcome.verdict, Verdict::Unknown(_))
-            || if at_every_server { servers.all(fails_all) } else { servers.any(fails_all) }
+    /// Returns whether operations like `op` fail on this many servers without faults too. `errors`
+    /// should then be among theirs.
+    fn excuses_failures(&self, op: &Data, servers: usize, errors: &[u64]) -> bool {
+        let kind = shape(&self.show(op));
+        let sample = self.engine.workload.sample();
+        let own = Vec::from_iter(self.case.calls.iter().map(|call| &call.op));
+        let mut unexplained = BTreeSet::from_iter(errors);
+        let mut may_fail = false;
+
+        // All cases share the first control. An error that depends on the data, such as "sold out",
+        // may need the later ones.
+        for ops in [Vec::from_iter(&sample), vec![op], own, self.after_each(op)] {
+            let case = self.control_case(&ops);
+            let mut failing = BTreeSet::new();
+            let Some(control) = self.run(case.clone()) else { return true };
+            for failure in &control.liveness.failures {
+                let call = &case.calls[failure.id as usize];
+                if shape(&self.show(&call.op)) == kind {
+                    failing.insert(call.to);
+                    unexplained.remove(&failure.error);
+                    let refusal = Refusal { function: kind.clone(), error: failure.error };
+                    self.add(Fact::CalmRefusal(refusal));
+                }
+            }
+
+            may_fail |= failing.len() >= servers;
+            if may_fail && unexplained.is_empty() {
+                return true;
+            }
+        }
+
+        for &error in unexplained {
+            self.add(Fact::UnexplainedError(Refusal { function: kind.clone(), error }));
+        }
+        may_fail && self.is_patient
+    }
+
+    /// Finds out whether the service also stops working without faults, and why.
+    fn exhaustion(&self) -> Exhaustion {
+        let attempt = Attempt {
+            patience: Patience::Waits,
+            restartable: self.engine.ledger.restartable(),
+            ..Attempt::default()
+        };
+        let case = self.control_case(&Vec::from_iter(&self.engine.workload.sample()));
+        self.engine.control_with(self.request, case, attempt).liveness.exhaustion
+    }
+
+    fn add(&self, fact: Fact) {
+        self.facts.borrow_mut().push(fact);
+    }
+
+    /// Runs a control. One without a verdict cannot show that anything works, so it must not lead
+    /// to a violation. It leaves a doubt instead.
+    fn run(&self, case: ServiceCase) -> Option<Ran> {
+        let control = self.engine.control(self.request, case, None);
+        let Verdict::Unknown(why) = &control.outcome.verdict else { return Some(control) };
+
+        let text = format!("a server may be stuck, but the run without faults failed: {why}");
+        self.add(Fact::doubtful(recovery::NAME, &text));
+        None
+    }
+
+    fn show(&self, op: &Data) -> String {
+        (self.engine.workload.show)(op).unwrap_or_default()
     }
 
     /// Returns whether some operation ends the wait of `op`: if the same client makes it in
@@ -184,20 +284,16 @@ impl Controls<'_> {
             && !waiters.iter().any(|call| control.liveness.silent.contains(&call.id))
     }
 
-    /// Returns whether an operation goes unanswered right after some other one of the case.
-    fn waits_after_another(&self, op: &Data) -> bool {
+    /// Returns operations in which `op` follows each of the case's.
+    fn after_each<'a>(&'a self, op: &'a Data) -> Vec<&'a Data> {
         let ids = Vec::from_iter(self.case.calls.iter().map(|call| call.id));
         let others = ops_of(self.case, &ids).into_iter().take(MAX_CAUSES);
-        self.has_silence(&Vec::from_iter(others.flat_map(|other| [other, op])))
+        others.flat_map(|other| [other, op]).collect()
     }
 
-    /// Returns whether any call goes unanswered if these operations are repeated in turn.
-    ///
-    /// Also returns `true` if the control has no verdict. Such a control does not prove that the
-    /// operations never wait, so it must not lead to a violation.
+    /// Returns whether any call may go unanswered if these operations are repeated in turn.
     fn has_silence(&self, ops: &[&Data]) -> bool {
-        let control = self.engine.control(self.request, self.control_case(ops), None);
-        control.liveness.has_silence || matches!(control.outcome.verdict, Verdict::Unknown(_))
+        self.run(self.control_case(ops)).is_none_or(|control| control.liveness.has_silence)
     }
 
     /// Returns the case of a control. It keeps little of the original case, so that many cases can
@@ -234,7 +330,7 @@ impl Controls<'_> {
     /// requests to its primary, and the two can change places.
     fn targets(&self) -> Vec<NodeId> {
         let ServiceCase { nodes, calls, .. } = self.case;
-        let mut servers = self.servers.to_vec();
+        let mut servers = self.servers.clone();
         // If no machine has answered, the target of the first call counts as the server.
         if servers.is_empty() {
             servers.extend(calls.first().map(|call| call.to));

@@ -303,6 +303,6 @@ fn run_here(
     // Report a suspected hang as a violation without running controls. The case was saved as a
     // failure, so the engine has already found no excuse for it.
     let ran = execution::run(&|shared| body(Trial::on(shared)), job, shown, None);
-    let suspicion = ran.liveness.suspicion.map(|suspicion| Verdict::Violated(suspicion.anomaly));
-    Ok(suspicion.unwrap_or(ran.outcome.verdict))
+    let suspicion = ran.liveness.suspicions.into_iter().next();
+    Ok(suspicion.map_or(ran.outcome.verdict, |suspicion| Verdict::Violated(suspicion.anomaly)))
 }

@@ -19,6 +19,7 @@
 //! *sweep* and *scene*.
 
 use super::Limits;
+use super::controls::ControlKey;
 use super::requests::judging::Judge;
 use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::execution::masked;
@@ -31,7 +32,7 @@ use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::output::one_line;
-use history::requests::{Damage, Serial};
+use history::requests::Damage;
 use process_pool::Pool;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
@@ -140,7 +141,7 @@ pub(super) struct Memory {
     /// The keys of the shared starts that need late clients: see `late_clients`.
     pub(super) late_starts: BTreeSet<u64>,
     /// The results of the controls so far.
-    pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
+    pub(super) controls: BTreeMap<ControlKey, Ran>,
     /// How each case differs from the serial runs, or `None` for a case that does not.
     pub(super) damages: BTreeMap<u64, Option<Damage>>,
     /// The latest runs that had more time to settle.
@@ -486,6 +487,8 @@ impl Processes {
             }
             None => self.check_liveness(&request, self.run_once(request.clone())),
         };
+
+        ran = self.check_replacement(&request, ran);
 
         if let Some(case) = &case {
             add_sweep_facts(case, &mut ran);

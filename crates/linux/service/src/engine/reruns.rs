@@ -14,13 +14,18 @@
 use super::controls::{case_as_run, idle, request_without};
 use super::processes::Processes;
 use crate::evidence::Fact;
-use crate::evidence::recovery::{self, Controls, Health};
+use crate::evidence::recovery::{self, Controls, Health, LIMIT, no_recovery};
+use crate::kinds::ALL_KINDS;
 use crate::options::ClientKind;
 use crate::protocol::{Attempt, Patience, Ran, Request};
 use crate::scenario::ServiceCase;
+use crate::scenario::config::Config;
 use checkers::Verdict;
 use explorer::campaign::Rank;
-use world::Faults;
+use world::{FaultKind, Faults};
+
+const REJECTED_REPEAT: &str = "`final` gets its answers only when it is repeated, and a check then \
+    rejects them. Its first run may have changed the state, so make it retry each request itself";
 
 impl Processes {
     /// Checks the recovery of a case of `[requests]`, even if its replies differ from those of
@@ -66,11 +71,11 @@ impl Processes {
         let effective = effective_faults(&first);
         let exempt = self.exempt_faults().only(effective).without(request.attempt.omitted);
         let has_only_exempt_faults = !effective.is_empty() && exempt == effective;
-        let is_check_off = self.options.allow_unchecked.contains(&recovery::NAME);
         let has_no_phase = !self.options.client_kind.is_program();
-        if is_check_off || has_only_exempt_faults || has_no_phase {
+        if self.is_recovery_off() || has_only_exempt_faults || has_no_phase {
             // The system need not recover. Final exits and `available_during` are still judged.
             first.observed.rounds.clear();
+            first.observed.probes.clear();
             first.observed.exits.clear();
         }
 
@@ -84,6 +89,40 @@ impl Processes {
         let rerun = self.run(request_without(request, case, exempt.and(request.attempt.omitted)));
         ran.outcome.verdict = judge_by_rerun(ran.outcome.verdict, &rerun.outcome.verdict);
         ran
+    }
+
+    /// Judges a change of the members that has kept failing. Its control is the same replacement
+    /// without any other fault. If that fails too, the test's command may be wrong, and the case
+    /// keeps its doubt.
+    pub(super) fn check_replacement(&self, request: &Request, mut ran: Ran) -> Ran {
+        let failure = ran.evidence.facts.iter().find_map(|fact| match fact {
+            Fact::Unreplaced(last) => Some(last),
+            _ => None,
+        });
+        let is_exempt =
+            self.is_recovery_off() || !self.exempt_faults().only(effective_faults(&ran)).is_empty();
+        let Some(last) = failure.filter(|_| ran.outcome.verdict.holds() && !is_exempt) else {
+            return ran;
+        };
+        let Some(mut case) = case_as_run(request, &ran) else { return ran };
+
+        case.nodes.iter_mut().for_each(Config::remove_faults);
+        case.anchors.clear();
+        let others = ALL_KINDS.without(Faults::of(&[FaultKind::Replace]));
+        let control = self.run_once(request_without(request, case, others)).evidence.facts;
+        if control.contains(&Fact::Replaced) || control.contains(&Fact::Removed) {
+            let message = format!(
+                "a change of the members still fails {LIMIT:?} after the faults, although it works \
+                 without them. Either the cluster is stuck, or the change is not safe to \
+                 repeat\n  {last}"
+            );
+            ran.outcome.verdict = Verdict::Violated(no_recovery("replace", message));
+        }
+        ran
+    }
+
+    fn is_recovery_off(&self) -> bool {
+        self.options.allow_unchecked.contains(&recovery::NAME)
     }
 
     /// Returns the kinds of faults that `allow_unchecked` lists.
@@ -151,8 +190,9 @@ impl Processes {
         let is_healthy = ran.observed.health(controls) == Health::Healthy;
         let has_recovered_late = is_healthy && !was_healthy && ran.outcome.verdict.holds();
 
-        // Only a final command that has succeeded late needs a second look.
-        if !has_final || !has_recovered_late {
+        // Only a final command that has succeeded in a repeat needs a second look.
+        let is_repeated = has_final && ran.observed.rounds.len() > 1;
+        if !is_repeated || !has_recovered_late {
             return ran;
         }
 
@@ -163,6 +203,8 @@ impl Processes {
             let is_well = late.outcome.verdict.holds() && late.observed.is_explained(controls);
             if is_well || late.outcome.verdict.is_violated() {
                 ran = late;
+            } else {
+                ran.evidence.facts.insert(Fact::doubtful(recovery::NAME, REJECTED_REPEAT));
             }
         }
         ran.evidence.facts.insert(Fact::SlowRecovery);

@@ -1,44 +1,13 @@
 //! Reports a campaign's changes of cluster members, `admin` commands and digests.
-//!
-//! A cluster's test may replace or remove members, run an operator's commands, and compare a
-//! *digest* that each server prints of its data. A campaign in which those have not worked has
-//! checked less than its user expects, so its verdict is unknown.
 
-use super::rules::{Campaign, Reason};
-use super::{Count, Fact};
+use super::Fact;
+use super::rules::Campaign;
 use explorer::story::plural;
 use serde_json::{Value, json};
 
 const COMPARED: Fact = Fact::Digests { are_compared: true };
-const UNCOMPARED: Fact = Fact::Digests { are_compared: false };
 
 impl Campaign<'_> {
-    /// Returns a reason for an unknown verdict if a change of the members has never succeeded.
-    pub(super) fn unfinished_changes(&self) -> Option<Reason> {
-        self.totals.facts.iter().find_map(|(fact, Count { cases, seed })| {
-            let Fact::Unreplaced(last) = fact else { return None };
-            let text = format!(
-                "in {}, a change of the members still failed two minutes after the faults. Either \
-                 the cluster is stuck, or the change is not safe to repeat: {last}",
-                plural(*cases as usize, "case")
-            );
-            self.unless_intended("replace", *seed, text)
-        })
-    }
-
-    /// Returns a reason for an unknown verdict if, in more than half of the cases that asked for
-    /// digests, fewer than two servers printed one.
-    pub(super) fn uncompared_digests(&self) -> Option<Reason> {
-        let Count { cases, seed } = *self.totals.facts.get(&UNCOMPARED)?;
-        let all = cases + self.totals.cases(&COMPARED);
-        if 2 * cases <= all {
-            return None;
-        }
-
-        let text = format!("in {cases} of {all} cases, `digest` worked on fewer than two servers");
-        self.unless_intended("digest", seed, text)
-    }
-
     /// Returns report lines that count the changes of members, the digests and the commands.
     pub(crate) fn cluster_lines(&self) -> Vec<String> {
         let all = plural(self.report.cases as usize, "case");
@@ -52,12 +21,6 @@ impl Campaign<'_> {
         let mut lines = Vec::from_iter(
             reached.map(|(fact, what)| format!("  {what} in {} of {all}", self.totals.cases(fact))),
         );
-        for (fact, count) in &self.totals.facts {
-            if let Fact::Unreplaced(last) = fact {
-                let cases = count.cases;
-                lines.push(format!("  unchecked  a replacement, in {cases} of {all}: {last}"));
-            }
-        }
         lines.extend(self.options.admin.iter().filter_map(|name| self.admin_line(name)));
         lines
     }

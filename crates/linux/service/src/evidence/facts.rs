@@ -11,6 +11,7 @@
 //!   between serial runs, such as ids, are *masked*: left out of comparisons.
 //! - The *heal* is the moment at which all faults end.
 
+use super::doubts::Refusal;
 use super::error_replies::HttpLink;
 use super::statics::StaticRole;
 use super::uncounted::UncountedOutput;
@@ -43,6 +44,21 @@ pub enum Fact {
     Swept(bool),
     /// An operation with this function failed, and nothing shows whether the system refused it.
     UnclearFailure(String),
+    /// A system's operation has kept failing so after the heal, which its controls cannot decide.
+    UnexplainedRefusal(Refusal),
+    /// The same, in a Rust test.
+    UnexplainedError(Refusal),
+    /// An operation has failed so without any fault.
+    CalmRefusal(Refusal),
+    /// The client has not made an operation of a probe.
+    SkippedProbe,
+    /// Something may be wrong that no check has judged: see [`Fact::doubtful`].
+    Doubtful {
+        /// The name with which `allow_unchecked` accepts it.
+        name: String,
+        /// Says what was seen, and what to change.
+        text: String,
+    },
     /// No result shows that the system has recovered, and no command could ask it.
     UnaskedRecovery,
     /// This machine's program kept failing and restarting after the heal.
@@ -65,7 +81,7 @@ pub enum Fact {
     Note(String),
     /// A possible cause of a failure of this run, which the failure's message mentions.
     Suspect(String),
-    /// The report should give this warning.
+    /// The report should give this advice. It must hide no violation: see [`Fact::doubtful`].
     Warning(String),
     /// An operation ended under faults that must not make it fail.
     Available,
@@ -332,6 +348,10 @@ impl Fact {
             | Invariant { name: text, .. }
             | Uncounted(UncountedOutput { example: text, .. })
             | MayWait(text)
+            | Doubtful { text, .. }
+            | UnexplainedRefusal(Refusal { function: text, .. })
+            | UnexplainedError(Refusal { function: text, .. })
+            | CalmRefusal(Refusal { function: text, .. })
             | Unreplaced(text)
             | Suspect(text)
             | Warning(text) => Some(text),
@@ -349,6 +369,7 @@ impl Fact {
             | Static { .. }
             | Ignored
             | MayRefuse
+            | SkippedProbe
             | Skipped
             | Undecided
             | Drawn(_)

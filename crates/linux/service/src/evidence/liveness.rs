@@ -6,17 +6,18 @@
 //! returns a [`Suspicion`] instead of a verdict, which runs without faults may *excuse*: see
 //! `engine::liveness`.
 
-use super::Fact;
-use super::rules::{Campaign, Reason};
+use super::recovery::fingerprint;
 use crate::options::Options;
+use crate::workload::Failure;
 use checkers::Anomaly;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A check that Tribunal adds to a Rust test.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum FinalCheck {
-    /// A server that has worked before works again, and no operation hangs for good.
+    /// Each kind of operation that has worked before works again, and none hangs for good.
     Recovery,
     /// A server closes a connection after its client has.
     Abandoned,
@@ -55,6 +56,17 @@ pub(crate) fn shape(op: &str) -> String {
     op.replace(|c: char| !c.is_alphabetic(), "")
 }
 
+/// Returns the fingerprint of an operation's error. That leaves out numbers and the operation's own
+/// words, so "no user bob" for `Get("bob")` equals "no user eve" for `Get("eve")`.
+pub(crate) fn error_of(op: &str, failure: &Failure) -> u64 {
+    let (Failure::Fail(error) | Failure::Info(error)) = failure;
+    let own = Vec::from_iter(op.split(|letter: char| !letter.is_alphanumeric()));
+    fingerprint(error, |word| !word.contains(char::is_numeric) && !own.contains(&word))
+}
+
+/// The fingerprint of a call that has hung.
+pub(crate) const SILENCE: u64 = u64::MAX;
+
 /// The results of a run's final checks.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Liveness {
@@ -62,20 +74,47 @@ pub(crate) struct Liveness {
     pub(crate) has_silence: bool,
     /// The ids of the calls that have gone unanswered.
     pub(crate) silent: Vec<u32>,
-    /// The ids of the calls whose replies were errors.
-    pub(crate) errors: Vec<u32>,
-    pub(crate) suspicion: Option<Suspicion>,
+    /// The calls that have not succeeded, with or without a reply.
+    pub(crate) failures: Vec<FailedCall>,
+    /// The checks that have failed, the most basic first.
+    pub(crate) suspicions: Vec<Suspicion>,
+    /// Whether no kind of operation works at any server.
+    pub(crate) is_down: bool,
+    /// The result of a control that looks for that.
+    pub(crate) exhaustion: Exhaustion,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct FailedCall {
+    pub(crate) id: u32,
+    /// The result of [`error_of`], or [`SILENCE`].
+    pub(crate) error: u64,
+}
+
+/// Whether a service stops working for good after many operations without faults, and why.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) enum Exhaustion {
+    /// It keeps working.
+    #[default]
+    None,
+    /// It stops even across a restart, so its data is the cause, as when its stock has run out.
+    Durable,
+    /// A restart cures it, so it has leaked something.
+    Leak,
+    /// It stops, and the test lets no fault restart it.
+    Unexplained,
 }
 
 /// A failed final check. It becomes a violation unless it is excused, or the check passes in a run
 /// with more time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Suspicion {
+    pub(crate) check: FinalCheck,
     pub(crate) anomaly: Anomaly,
     pub(crate) excuse: Excuse,
     /// The id of one call for each [`shape`] of operation that the case has.
     pub(crate) shapes: Vec<u32>,
-    /// The machines that have answered any call, or for errors those in question.
+    /// The machines that have answered any call, or for a kind of operation those that were asked.
     pub(crate) servers: Vec<NodeId>,
 }
 
@@ -92,27 +131,24 @@ pub(crate) enum Excuse {
     /// A server has left these calls unanswered. That is excused if any operation may wait on its
     /// own, or if one of these calls waits after another operation, such as one that closes a gate.
     SomeWait(Vec<u32>),
-    /// A server has answered every operation with an error. That is excused if each operation also
-    /// gets errors without faults.
-    AllErr {
-        /// Whether no other server has had a success either.
-        is_everyone: bool,
+    /// A kind of operation fails. That is excused if it fails on as many servers without faults.
+    Fails {
+        /// A call of that kind which has succeeded earlier.
+        call: u32,
+        /// The number of servers at which it fails.
+        servers: usize,
+        /// The fingerprints of the latest errors, if it fails on all servers.
+        errors: Vec<u64>,
     },
 }
 
-impl Campaign<'_> {
-    /// Returns a reason if most cases end with a wait that may or may not be intended.
-    pub(super) fn unexplained_waits(&self) -> Option<Reason> {
-        self.totals.facts.iter().find_map(|(fact, count)| {
-            let Fact::MayWait(op) = fact else { return None };
-            let text = format!(
-                "in {} of {} cases a server may be stuck: {op} goes unanswered even without \
-                 faults, and no other operation was seen to end its wait",
-                count.cases, self.report.cases
-            );
-            let name = FinalCheck::Recovery.name();
-            self.is_most(count.cases, self.report.cases)
-                .then(|| self.unless_intended(name, count.seed, text))?
-        })
-    }
+/// What the controls have excused so far. A rerun with more time does not wait for that again.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Excused {
+    /// Whether calls may go unanswered.
+    pub(crate) has_waits: bool,
+    /// Whether connections may stay open.
+    pub(crate) has_open_requests: bool,
+    /// The number of servers at which each [`shape`] of operation may fail.
+    pub(crate) failures: BTreeMap<String, usize>,
 }

@@ -2,12 +2,14 @@
 //!
 //! A case in which nothing fails may still have checked nothing. So every run returns its
 //! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
-//! whether the campaign holds, and `recovery` whether a system has recovered.
+//! whether the campaign holds, `doubts` what follows from observations that no check has judged,
+//! and `recovery` whether a system has recovered.
 //!
 //! A *check* is a way in which a wrong result would have failed a case. A *shard* is the part of a
 //! campaign that one process runs, and whose evidence is merged later.
 
 mod clusters;
+pub(crate) mod doubts;
 pub(crate) mod error_replies;
 mod facts;
 pub(crate) mod judge;
@@ -77,22 +79,18 @@ impl Evidence {
     /// Returns the reason why the pass of a saved case proves nothing, if that is so.
     ///
     /// A shrunk case often has no result to check even in a system that works. So a case without
-    /// checks counts as vacuous only if it has an unclear failure, or if `control`, its run without
-    /// faults, neither checks anything nor has a success for each kind of operation.
+    /// checks counts as vacuous only if `control`, its run without faults, neither
+    /// checks anything nor has a success for each kind of operation.
     pub(crate) fn why_vacuous(&self, control: impl FnOnce() -> Self) -> Option<String> {
         let why = self.facts.iter().find_map(|fact| match fact {
             Fact::Unchecked(why) if self.checks.is_empty() => Some(why),
             _ => None,
         })?;
 
-        let is_unclear = |fact: &Fact| matches!(fact, Fact::UnclearFailure(_));
         let Self { checks, operations, .. } = control();
         let control_works =
             !operations.is_empty() && operations.values().all(|&(_, successes)| successes > 0);
-        let control_shows_nothing = checks.is_empty() && !control_works;
-
-        // An unclear failure may be a system that has not recovered, whatever the control shows.
-        let is_vacuous = control_shows_nothing || self.facts.iter().any(is_unclear);
+        let is_vacuous = checks.is_empty() && !control_works;
         is_vacuous.then(|| format!("the case checked nothing: {why}"))
     }
 }
@@ -230,6 +228,8 @@ pub(crate) struct Ledger {
     merging: Mutex<Merging>,
     /// The entries of `ignore` and `--except`.
     patterns: Mutex<Vec<String>>,
+    /// The groups that the test's faults may stop, and that must therefore survive a restart.
+    restartable: OnceLock<Vec<String>>,
     /// Why the engine has stopped using snapshots.
     warning: OnceLock<String>,
     /// The number of runs from snapshots that `TRIBUNAL_SNAPSHOTS=verify` has repeated cold.
@@ -281,6 +281,14 @@ impl Ledger {
 
     pub(crate) fn warning(&self) -> Option<String> {
         self.warning.get().cloned()
+    }
+
+    pub(crate) fn set_restartable(&self, groups: Vec<String>) {
+        self.restartable.get_or_init(|| groups);
+    }
+
+    pub(crate) fn restartable(&self) -> Vec<String> {
+        self.restartable.get().cloned().unwrap_or_default()
     }
 
     /// Notes the failures that the next campaign ignores.

@@ -1,4 +1,5 @@
-//! Decides whether a system has recovered after its faults: it must stay up, and answer again.
+//! Decides whether a system has recovered after its faults: it must stay up, and whatever works
+//! without faults must work again, on as many machines.
 //!
 //! A failed operation is either an *outage* or a *refusal*, which a healthy system may return, such
 //! as "sold out". Every application words these differently, so no rule reads an error's text.
@@ -14,14 +15,15 @@
 //! of a client with fresh lines of its plan. An *operation* is a function and a key, such as `read`
 //! of `x`. A round may have several *attempts* ([`Asked`]) at it, such as one for each replica. An
 //! attempt ends with silence, an error, a `fail` (which may be a refusal), or an *answer* (a
-//! success, or a known refusal).
+//! success, or a known refusal). A cluster's [`Probe`]s are such operations too: its reads, updates,
+//! digests and `admin` commands, each with attempts on every server.
 
 mod observed;
 #[cfg(test)]
 mod tests;
 mod watch;
 
-pub use observed::{Asked, Response};
+pub use observed::{Asked, Probe, Response, fingerprint};
 pub(crate) use observed::{FinishedTask, LateExit, Observed, RequiredCall};
 pub(crate) use watch::{Watch, end_of_watch};
 
@@ -111,16 +113,16 @@ struct Baseline<'a> {
 impl<'a> Baseline<'a> {
     /// Returns a baseline for `asked` from each round of `control` that calls its function.
     fn all(control: &'a Observed, asked: &Asked) -> Vec<Self> {
-        control.rounds.iter().filter_map(|round| Self::of_round(round, asked)).collect()
+        control.all_rounds().filter_map(|round| Self::of_round(round, asked)).collect()
     }
 
     /// Finds the operation in a round. A key such as a timestamp differs between runs, so if the
     /// round lacks the key, the function's other keys stand in, with the worst of their scores.
     fn of_round(round: &'a [Asked], asked: &Asked) -> Option<Self> {
         let mut attempts: Vec<_> =
-            round.iter().filter(|attempt| attempt.function == asked.function).collect();
-        if attempts.iter().any(|attempt| attempt.key == asked.key) {
-            attempts.retain(|attempt| attempt.key == asked.key);
+            round.iter().filter(|attempt| attempt.is_same_kind(asked)).collect();
+        if attempts.iter().any(|attempt| attempt.is_same_operation(asked)) {
+            attempts.retain(|attempt| attempt.is_same_operation(asked));
         }
 
         let scores = attempts.iter().map(|attempt| {
@@ -138,8 +140,14 @@ impl<'a> Baseline<'a> {
         self.score == score && (score.answering_machines > 0 || has_same_response)
     }
 
-    fn has_fail(&self) -> bool {
-        self.attempts.iter().any(|attempt| attempt.is_fail())
+    /// Returns whether a `fail` shows that the data can make the system refuse the operation. That
+    /// of a follower does not, if the leader answers.
+    fn has_refusal(&self) -> bool {
+        let answers = |machine| {
+            self.attempts.iter().any(|attempt| attempt.is_answered() && attempt.machine == machine)
+        };
+        let mut fails = self.attempts.iter().filter(|attempt| attempt.is_fail());
+        fails.any(|fail| self.score.answering_machines == 0 || answers(fail.machine))
     }
 }
 
@@ -176,8 +184,9 @@ impl Controls {
         // here. For a `fail` that is not enough: the model and both controls must also rule out a
         // refusal. Example: a lock is free in both controls, but a fault has lost its release.
         let controls_do_better = baselines().all(|baseline| baseline.score > score);
-        let function_may_refuse =
-            asked.is_conditional || without_calls.is_empty() || baselines().any(Baseline::has_fail);
+        let function_may_refuse = asked.is_conditional
+            || without_calls.is_empty()
+            || baselines().any(Baseline::has_refusal);
         let may_be_refusal = asked.is_fail() && function_may_refuse;
         if controls_do_better && !may_be_refusal {
             return Health::Outage;
@@ -245,6 +254,11 @@ pub(crate) fn shows_recovery<'a>(later: impl Iterator<Item = &'a Asked>) -> bool
     !last_by_function.is_empty() && last_by_function.into_values().all(Asked::is_answered)
 }
 
+/// Returns the violation of a system in which `function` does not work again.
+pub(crate) fn no_recovery(function: &str, message: String) -> Anomaly {
+    Anomaly::new("progress", "no recovery", message).with_place(function.to_owned())
+}
+
 /// An attempt whose missing answer the controls do not explain.
 struct Unanswered<'a> {
     asked: &'a Asked,
@@ -257,7 +271,9 @@ impl Observed {
     fn unanswered(&self, controls: &Controls) -> Vec<Unanswered<'_>> {
         let mut judged_functions = BTreeSet::new();
         let mut unanswered = Vec::new();
-        for (age, round) in self.rounds.iter().rev().enumerate() {
+        for (age, round) in
+            [(0, &self.probes)].into_iter().chain(self.rounds.iter().rev().enumerate())
+        {
             for asked in round {
                 if asked.is_answered()
                     || judged_functions.contains(&asked.function)
@@ -279,7 +295,8 @@ impl Observed {
                 };
                 unanswered.push(Unanswered { asked, health });
             }
-            judged_functions.extend(round.iter().map(|asked| &asked.function));
+            let own = round.iter().filter(|asked| asked.probe.is_none());
+            judged_functions.extend(own.map(|asked| &asked.function));
         }
         unanswered
     }
@@ -302,8 +319,9 @@ impl Observed {
 
     /// Returns the functions that have only met silence or errors, and so have checked nothing.
     pub(crate) fn broken(&self) -> BTreeSet<&str> {
-        let mut broken: BTreeSet<_> =
-            self.attempts().map(|asked| asked.function.as_str()).collect();
+        // No checker sees the results of an `admin` command, which only a probe records.
+        let checked = self.workload.iter().chain(self.rounds.iter().flatten());
+        let mut broken: BTreeSet<_> = checked.map(|asked| asked.function.as_str()).collect();
         for asked in self.attempts() {
             if asked.is_answered() || asked.is_fail() {
                 broken.remove(asked.function.as_str());
@@ -357,6 +375,15 @@ impl Observed {
         }
     }
 
+    /// Returns how long after the machines are ready a probe should be retried, or `None` if it
+    /// does as well as in the controls.
+    pub(crate) fn time_for(&self, probe: &Probe, controls: &Controls) -> Option<Duration> {
+        let mut unanswered = self.unanswered(controls);
+        unanswered.retain(|attempt| attempt.asked.probe.as_ref() == Some(probe));
+        let health = unanswered.iter().map(|attempt| attempt.health).max()?;
+        Some(if health == Health::Outage { LIMIT } else { WELL })
+    }
+
     /// Judges a run that has had all its time. `who` names the command that ran the rounds.
     pub(crate) fn verdict(&self, controls: &Controls, who: &str) -> Verdict {
         // The system must stay up. The watch has already dropped the exits that controls excuse.
@@ -367,13 +394,10 @@ impl Observed {
 
         // The system must answer. The function is part of the failure's signature, so the choice
         // among several outages must not depend on the order of the attempts.
-        let outage = self
-            .unanswered(controls)
-            .into_iter()
-            .filter(|attempt| attempt.health == Health::Outage)
-            .map(|attempt| attempt.asked)
-            .min_by_key(|asked| (&asked.function, &asked.key));
-        match outage {
+        let mut outages = self.unanswered(controls);
+        outages.retain(|attempt| attempt.health == Health::Outage);
+        let outages = outages.iter().map(|attempt| attempt.asked);
+        match outages.min_by_key(|asked| (&asked.function, &asked.key)) {
             Some(asked) => Verdict::Violated(self.describe_outage(asked, who)),
             None => Verdict::Holds,
         }
@@ -384,14 +408,25 @@ impl Observed {
         let key = key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
         let is_partial = self.answers_to(asked).next().is_some();
         let from = if is_partial { " from one of the machines" } else { "" };
+        let what = match &asked.probe {
+            Some(probe) => format!("`{function}` gets no answer{from}{}", probe.describe_time()),
+            None => format!("{who} gets no answer to {function}{key}{from}"),
+        };
         let advice = if asked.is_fail() { &format!(". {MARK_ADVICE}") } else { "" };
-        let message = format!(
-            "{who} gets no answer to {function}{key}{from}, even {LIMIT:?} after the machines are \
-             ready again. Without faults it gets one{advice}"
+        let mut message = format!(
+            "{what}, even {LIMIT:?} after the machines are ready again. Without faults it gets \
+             one{advice}"
         );
 
-        let anomaly = Anomaly::new("progress", "no recovery", message);
-        anomaly.with_place(function.clone())
+        // Quote the last failure of each server that has not answered.
+        let mut failures = BTreeMap::new();
+        for attempt in self.probes.iter().filter(|attempt| attempt.is_same_operation(asked)) {
+            if !self.answers_to(asked).any(|answer| answer.machine == attempt.machine) {
+                failures.insert(attempt.machine, format!("\n  {}", attempt.failure));
+            }
+        }
+        message.extend(failures.into_values());
+        no_recovery(function, message)
     }
 
     /// Returns the failure of a machine that has ended for good, but does not without faults.
@@ -422,19 +457,23 @@ impl Observed {
         Verdict::Holds
     }
 
-    /// Returns a fact for each failure that the controls cannot decide, for the report.
+    /// Returns a doubt for each failure that the controls cannot decide, and the facts of the
+    /// controls that may settle those of other cases.
     pub(crate) fn undecided(&self, controls: &Controls) -> Vec<Fact> {
         let mut facts = Vec::new();
         for RequiredCall { asked, .. } in &self.required {
             if controls.assess_by_function(asked) == Health::Undecided {
-                facts.push(Fact::UnclearFailure(asked.function.clone()));
+                facts.push(asked.doubt());
             }
         }
         for Unanswered { asked, health } in self.unanswered(controls) {
             if health == Health::Undecided {
-                facts.push(Fact::UnclearFailure(asked.function.clone()));
+                facts.push(asked.doubt());
             }
         }
+
+        let calm = controls.both().into_iter().flat_map(Self::attempts);
+        facts.extend(calm.filter_map(Asked::refusal).map(Fact::CalmRefusal));
         facts
     }
 }

@@ -15,7 +15,6 @@
 //!   failure has left that case unchecked.
 //! - A *system* is a test from a `tribunal.toml`. Its advice names that file's keys.
 
-use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::kinds::DESTRUCTIVE;
 use crate::options::{ClientKind, Options, Varied};
@@ -29,7 +28,8 @@ use world::{FaultKind, Faults, Seed};
 const MIN_CASES: u64 = 10;
 /// The fewest attempts at an operation that allow the conclusion that it never succeeds.
 const MIN_ATTEMPTS: u64 = 20;
-/// The fewest cases after which an upgrade, or a fault of `available_during`, must have occurred.
+/// The fewest cases after which an upgrade, a fault of `available_during` or a canceled saga must
+/// have occurred.
 const RARE_KIND_CASES: u64 = 40;
 /// The fewest cases after which a test with `io_errors` must have met an injected error.
 const IO_ERROR_CASES: u64 = 100;
@@ -58,7 +58,8 @@ const MUST_HIT: [(FaultKind, u64); 7] = [
 /// A reason why a campaign's verdict is unknown.
 pub(crate) struct Reason {
     pub(crate) text: String,
-    /// A case that shows it.
+    /// A case that shows it. Unless the reason is among [`Campaign::reasons_of_case`], it takes many
+    /// such cases.
     pub(crate) seed: Option<Seed>,
 }
 
@@ -88,24 +89,27 @@ pub(crate) struct Campaign<'a> {
 impl Campaign<'_> {
     /// Returns every reason why the campaign does not hold, the most basic first.
     pub(crate) fn reasons(&self) -> Vec<Reason> {
-        let mut reasons = Vec::from_iter(self.unjudged());
-        reasons.extend(self.unshared_static());
+        let mut reasons = self.unsettled_doubts();
         reasons.extend(self.unreachable().map(Reason::from));
         reasons.extend(self.nothing_to_lose().map(Reason::from));
         reasons.extend(self.nothing_to_answer());
-        reasons.extend(self.unclear_failures());
         reasons.extend(self.unexplained_outputs());
-        reasons.extend(self.unfinished_changes());
         reasons.extend(self.nothing_checked());
-        reasons.extend(self.uncompared_digests());
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
         reasons.extend(self.unreached_file());
         reasons.extend(self.unchecked_faults());
-        reasons.extend(self.unexplained_waits());
+        reasons.extend(self.uncanceled_sagas().map(Reason::from));
         reasons.extend(self.missed_faults().into_iter().map(Reason::from));
         reasons.extend(self.missed_service_faults().map(Reason::from));
         reasons.extend(self.missed_marks().into_iter().map(Reason::from));
+        reasons
+    }
+
+    /// Returns the reasons that apply to a single seed too.
+    pub(crate) fn reasons_of_case(&self) -> Vec<Reason> {
+        let mut reasons = self.unsettled_doubts();
+        reasons.extend(self.nothing_checked());
         reasons
     }
 
@@ -122,31 +126,6 @@ impl Campaign<'_> {
             "{text}. See seed {seed}. If that is intended, set `allow_unchecked = [{word:?}]`"
         );
         (!self.allows(name)).then_some(Reason { text, seed: Some(seed) })
-    }
-
-    /// Returns a reason if a history, or some results in it, went to no checker.
-    fn unjudged(&self) -> Option<Reason> {
-        self.totals.facts.iter().find_map(|(fact, Count { cases, seed })| {
-            let of = format!("in {cases} of {} cases", self.report.cases);
-            let (name, text) = match fact {
-                Fact::UnjudgedHistory => (
-                    "history",
-                    format!(
-                        "[workload] has no `check` for the history written {of}: name a \
-                         checker there"
-                    ),
-                ),
-                Fact::Unjudged(f) => (
-                    &**f,
-                    format!(
-                        "the checker does not know {f:?}, and skipped its results {of}: use \
-                         the names of its functions, or mark the operation as \"admin\""
-                    ),
-                ),
-                _ => return None,
-            };
-            self.unless_intended(name, *seed, text)
-        })
     }
 
     /// Returns a reason if the test lists faults, and none can hit any machine.
@@ -187,28 +166,6 @@ impl Campaign<'_> {
         }
         (!names.is_empty())
             .then(|| format!("no case has stopped {}: run more `seeds`", names.join(", ")))
-    }
-
-    /// Returns a reason if most cases end with a failed operation of unclear meaning: the system
-    /// may have refused it correctly, or may not have recovered.
-    fn unclear_failures(&self) -> Option<Reason> {
-        self.totals.facts.iter().find_map(|(fact, count)| {
-            let Fact::UnclearFailure(function) = fact else { return None };
-            if !self.is_most(count.cases, self.report.cases) {
-                return None;
-            }
-            let text = self.describe_unclear(function, count.cases);
-            self.unless_intended(function, count.seed, text)
-        })
-    }
-
-    /// Describes such an unclear failure of `function`, which this many cases have had.
-    pub(crate) fn describe_unclear(&self, function: &str, cases: u64) -> String {
-        format!(
-            "in {cases} of {} cases {function:?} failed, and the runs without faults do not show \
-             whether that is a refusal or no recovery. {MARK_ADVICE}",
-            self.report.cases
-        )
     }
 
     /// Returns a reason if no case checked anything.
@@ -413,14 +370,6 @@ impl Campaign<'_> {
             reasons.push(format!("no fault took effect, because {NO_TRAFFIC}"));
         }
 
-        if totals.cases(&Fact::Unanswered) >= report.cases {
-            reasons.push(
-                "in every case, a machine never answered `call_each`, so lost data would go \
-                 unnoticed. Call `trial.heal()` first, and check that the machine recovers"
-                    .to_owned(),
-            );
-        }
-
         if options.io_errors && report.cases >= IO_ERROR_CASES && !totals.has(&Fact::IoError) {
             reasons.push(format!(
                 "no I/O error hit a call in {} cases: keep the service's data on its machine's \
@@ -468,6 +417,16 @@ impl Campaign<'_> {
         } else {
             None
         }
+    }
+
+    /// Returns a reason if the test says what a canceled saga looks like, and no case has had one.
+    fn uncanceled_sagas(&self) -> Option<String> {
+        let is_untested = self.has_sagas() && !self.totals.has(&Fact::Canceled);
+        (is_untested && self.report.cases >= RARE_KIND_CASES).then(|| {
+            "no request was canceled in any case, so compensation is untested. Check that \
+             `canceled` fits a row of `state`, and list a request whose last step is refused"
+                .to_owned()
+        })
     }
 
     /// Returns whether `available_during` has judged no operation.

@@ -1,7 +1,6 @@
-//! Decides whether a test that has passed has watched or configured its nodes through a static.
+//! The ways in which a test may have watched or configured its nodes through a static. They are
+//! [doubts](super::doubts), unless some case shows that each side keeps its own value.
 
-use super::Fact;
-use super::rules::{Campaign, Reason};
 use serde::{Deserialize, Serialize};
 
 /// The name with which `allow_unchecked` accepts separate copies.
@@ -23,19 +22,6 @@ pub(crate) fn describe(path: &str) -> String {
     let name = path.rsplit("::").next().unwrap_or(path);
     format!(
         "the test and its nodes both use the static `{path}`, but each process has its own copy. \
-         To share one, add `shared_statics = [{name:?}]` to `#[tribunal::test]`. If they need no \
-         common value, set `allow_unchecked = [{NAME:?}]`"
+         To share one, add `shared_statics = [{name:?}]` to `#[tribunal::test]`"
     )
-}
-
-impl Campaign<'_> {
-    /// Returns a reason if a static has diverged, or if no case has shown it to be separate.
-    pub(super) fn unshared_static(&self) -> Option<Reason> {
-        self.totals.facts.iter().find_map(|(fact, count)| {
-            let Fact::Static { path, role } = fact else { return None };
-            let separate = Fact::Static { path: path.clone(), role: StaticRole::Separate };
-            (*role == StaticRole::Divergent || !self.totals.has(&separate))
-                .then(|| Reason { text: describe(path), seed: Some(count.seed) })
-        })
-    }
 }

@@ -1,5 +1,5 @@
-//! Checks a Rust test's servers after its body has passed: they must answer again, not only with
-//! errors, and must close the connections of clients that have left.
+//! Checks a Rust test's servers after its body has passed: they must answer again, must close the
+//! connections of clients that have left, and must [serve each kind](kinds) of operation again.
 //! [`evidence::liveness`](crate::evidence::liveness) says how the results become a verdict.
 //!
 //! The test did not ask for these requests, and its body's variables have been dropped. So the
@@ -11,11 +11,14 @@
 //! A *control* is a run of the same case without faults, which shows what a server does anyway. The
 //! *heal* ends all faults. A check that fails gives a *suspicion*, which is not a verdict yet.
 
+mod kinds;
+
 use super::calls::clients::Ending;
 use super::findings::panics::{self, block_on};
 use super::state::agenda::Due;
 use super::state::clients::Clients;
 use super::state::input::Input;
+use super::state::liveness::EndedProbe;
 use super::state::topology::Topology;
 use super::state::{SharedRun, State};
 use crate::connections;
@@ -24,7 +27,7 @@ use crate::evidence::recovery::LIMIT;
 use crate::kinds::ALL_KINDS;
 use crate::protocol::Patience;
 use crate::scenario::timing::FINISH_TIMEOUT;
-use crate::workload::{Request, Workload};
+use crate::workload::{Failure, Request, Workload};
 use checkers::{Anomaly, Verdict};
 use explorer::Data;
 use explorer::output::one_line;
@@ -65,27 +68,45 @@ impl SharedRun {
             |state: &State| state.faults.is_healed() && !state.topology.membership.is_changing();
         self.until(|state| is_calm(state) && state.clients.working == 0).await;
 
-        // Forget a control's earlier answers: it must show whether the servers also answer after
-        // the body has ended.
-        if is_control {
-            self.state().clients.answers.confirmed.clear();
-        }
         let is_patient = self.state().binding.patience() != Patience::None;
-        let connections = control::connection_count();
+        if is_control && is_patient {
+            let exhaustion = self.find_exhaustion().await;
+            self.state().clients.answers.found.exhaustion = exhaustion;
+        } else if is_control {
+            // Forget the earlier answers: a control must show whether the servers also answer after
+            // the body has ended.
+            self.state().clients.answers.confirmed.clear();
+            self.check_answers(BRIEF).await;
+        } else {
+            let suspicions = self.find_suspicions(is_patient).await;
+            self.state().clients.answers.found.suspicions = suspicions;
+        }
+    }
 
-        let mut suspicion = None;
-        if FinalCheck::Recovery.is_on(self.options()) {
-            suspicion = self.check_answers(if is_patient { LIMIT } else { BRIEF }).await;
-            if suspicion.is_none() && !is_control {
-                suspicion = self.check_successes(is_patient).await;
-            }
+    /// Makes the checks that the controls have not excused. The first suspicion of a patient run is
+    /// usually the verdict, so it ends that run's checks.
+    async fn find_suspicions(&self, is_patient: bool) -> Vec<Suspicion> {
+        let excused = self.state().binding.excused();
+        let checks_recovery = FinalCheck::Recovery.is_on(self.options());
+        let connections = control::connection_count();
+        let goes_on = |found: &[Suspicion]| !is_patient || found.is_empty();
+        let mut found = Vec::new();
+
+        if checks_recovery && !excused.has_waits {
+            found.extend(self.check_answers(if is_patient { LIMIT } else { BRIEF }).await);
         }
-        if suspicion.is_none() && FinalCheck::Abandoned.is_on(self.options()) && !is_control {
+        // This precedes the further requests, because one could wake a task that is stuck.
+        if FinalCheck::Abandoned.is_on(self.options()) && goes_on(&found) {
             let limit = self.options().finish_timeout.unwrap_or(FINISH_TIMEOUT);
-            let limit = if is_patient { limit } else { limit.min(BRIEF) };
-            suspicion = self.check_connections(connections, limit).await;
+            let is_brief = !is_patient || excused.has_open_requests;
+            let limit = if is_brief { limit.min(BRIEF) } else { limit };
+            let suspicion = self.check_connections(connections, limit).await;
+            found.extend(suspicion.filter(|_| !excused.has_open_requests));
         }
-        self.state().clients.answers.found.suspicion = suspicion;
+        if checks_recovery && goes_on(&found) {
+            found.extend(self.check_kinds(is_patient, &excused.failures).await);
+        }
+        found
     }
 
     /// Sends requests to the servers that have not answered since the heal, and retries the calls
@@ -121,40 +142,12 @@ impl SharedRun {
         Some(suspicion)
     }
 
-    /// Sends requests to the servers at which none has succeeded since the last error. Returns a
-    /// suspicion if one of them sends only errors. Unless the run is patient, it asks only once,
-    /// because a follower's errors are common and never end.
-    async fn check_successes(&self, is_patient: bool) -> Option<Suspicion> {
-        let began = kernel::now();
-        let rounds = if is_patient { &ROUND_ENDS_S[..] } else { &ROUND_ENDS_S[..1] };
-        let is_done = |state: &State| Checks::of(state).has_all_successes();
-        if is_done(&self.state()) {
-            return None;
-        }
-
-        let probes = Checks::of(&self.state()).probes();
-        for end in rounds.iter().map(|end| began + nanos(Duration::from_secs(*end))) {
-            let calls = Checks::of(&self.state()).at_doubtful_groups(&probes);
-            self.state().faults.recovered_at = end;
-            self.ask(calls, end);
-
-            let is_over = |state: &State| !is_patient && state.clients.answers.open_probes == 0;
-            let answered = self.until(|state| is_done(state) || is_over(state));
-            _ = timeout(Duration::from_nanos(end.saturating_sub(kernel::now())), answered).await;
-            if is_done(&self.state()) {
-                return None;
-            }
-        }
-        Checks::of(&self.state()).describe_errors(&probes)
-    }
-
     /// Makes these calls concurrently on the first client's machine, and drops those that have not
     /// finished at `end`. They run on a new thread, because a client's code may block.
     fn ask(&self, calls: Vec<Call<Data>>, end: u64) {
         let machine = self.state().topology.clients()[0];
         let Some(workload) = self.state().clients.workload.clone() else { return };
 
-        self.state().clients.answers.open_probes = calls.len();
         let shared = self.clone();
         kernel::start(machine, move || {
             let attempts = async {
@@ -176,15 +169,14 @@ impl SharedRun {
         let start = kernel::now();
         let result = (workload.ask)(Request { id, attempt: 1, client }, &call.op).await;
         let ending = Ending::of(&result, start);
+        let error = ending.error(&workload, &call, &result);
         // A pooled connection may hold a lock that the other calls are waiting for.
         connections::close_idle();
 
         let mut state = self.state();
         let answers = &mut state.clients.answers;
-        answers.open_probes = answers.open_probes.saturating_sub(1);
-        if ending == Ending::Succeeded {
-            answers.working.insert(call.to);
-        }
+        let text = result.err().map(|(Failure::Fail(text) | Failure::Info(text))| text);
+        answers.probes.push(EndedProbe { id: call.id, server: call.to, error: error.zip(text) });
         if matches!(ending, Ending::Succeeded | Ending::Refused) {
             answers.confirmed.insert(call.to);
         }
@@ -255,25 +247,10 @@ impl<'a> Checks<'a> {
             || self.clients.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
     }
 
-    /// Returns whether no server is suspected of sending only errors.
-    fn has_all_successes(&self) -> bool {
-        let answers = &self.clients.answers;
-        self.has_lost() || answers.found.errors.is_empty() || answers.doubtful().is_empty()
-    }
-
     /// Returns whether a machine is lost or has left its cluster. The clients may need it, so no
     /// answers are required then.
     fn has_lost(&self) -> bool {
         self.topology.nodes().any(|node| self.topology.is_gone(node))
-    }
-
-    /// Returns `probes` for each member of the doubtful servers' groups: another may now be leader.
-    fn at_doubtful_groups(&self, probes: &[Call<Data>]) -> Vec<Call<Data>> {
-        let group = |node| self.topology.group(node).map(|group| &group.name);
-        let groups = Vec::from_iter(self.clients.answers.doubtful().into_iter().map(group));
-        let members = self.topology.nodes().filter(|node| groups.contains(&group(*node)));
-        let at = |to| probes.iter().map(move |call| Call { id: u32::MAX, to, ..call.clone() });
-        members.flat_map(at).collect()
     }
 
     /// Returns the calls that still hang, on servers that have answered others.
@@ -372,20 +349,6 @@ impl<'a> Checks<'a> {
         Some(self.suspect(FinalCheck::Recovery, message, Excuse::AllWait { is_everyone }))
     }
 
-    /// Returns the suspicion that a server sends only errors.
-    fn describe_errors(&self, asked: &[Call<Data>]) -> Option<Suspicion> {
-        let server = *self.clients.answers.doubtful().first()?;
-        let is_everyone = self.clients.answers.working.is_empty();
-        let who = if is_everyone { "the service".to_owned() } else { self.topology.name(server) };
-        let message = format!(
-            "{who} gives only errors: for {} s at the end of the case, none of {} succeeded",
-            LIMIT.as_secs(),
-            self.list(asked)
-        );
-        let suspicion = self.suspect(FinalCheck::Recovery, message, Excuse::AllErr { is_everyone });
-        Some(Suspicion { servers: self.clients.answers.doubtful(), ..suspicion })
-    }
-
     /// Formats the distinct operations of some calls.
     fn list(&self, calls: &[Call<Data>]) -> String {
         let ops = BTreeSet::from_iter(calls.iter().map(|call| self.show(&call.op)));
@@ -428,6 +391,7 @@ impl<'a> Checks<'a> {
         );
         let shapes = self.by_shape(self.input.calls().iter().cloned(), &mut BTreeSet::new());
         Suspicion {
+            check,
             anomaly: Anomaly::new("progress", check.class(), message),
             excuse,
             shapes: shapes.iter().map(|call| call.id).collect(),

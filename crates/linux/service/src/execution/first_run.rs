@@ -14,6 +14,7 @@ use super::state::{Body, SharedRun, State};
 use super::story::start_logs::explain_start;
 use crate::evidence::Fact;
 use crate::options::{NOON, Options};
+use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{FirstRun, Service};
 use checkers::{Anomaly, Verdict};
 use explorer::Expected;
@@ -21,6 +22,7 @@ use kernel::{Config, control};
 use std::sync::OnceLock;
 use std::time::Duration;
 use world::Faults;
+use world::parts::nanos;
 
 /// Runs a test's body without faults until it starts its clients, and returns what it declares.
 ///
@@ -112,7 +114,15 @@ fn simulate(
 
 /// Returns whether the clients have started, or never will.
 fn has_learned_enough(shared: &SharedRun) -> bool {
-    let state = shared.state();
+    let mut state = shared.state();
+    // This run has no time limit, so a body that polls its own copy of a static would never end.
+    let limit = state.input.options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
+    if kernel::now() > nanos(limit)
+        && let Some(why) = statics::awaited()
+    {
+        state.found(Verdict::Unknown(why));
+    }
+
     state.clients.workload.is_some()
         || matches!(state.findings.verdict(), Some(Verdict::Unknown(_)))
         || control::has_deadlocked() && state.clients.script.is_none()

@@ -61,13 +61,21 @@ pub(crate) use tokio::time::sleep;
 
 /// Prepares this process to run the cases of a Rust test, whose body these functions run. Call it
 /// while the process's other threads are idle.
+///
+/// # Errors
+/// If the package's lock file cannot be read.
 #[expect(unsafe_code, reason = "an in-process node reads the real process's environment")]
-pub fn prepare_process(test: &str, package: &std::path::Path, body: &[*const ()]) {
+pub fn prepare_process(
+    test: &str,
+    package: &std::path::Path,
+    body: &[*const ()],
+) -> Result<(), String> {
     for (name, value) in driver::SDK_VARIABLES {
         // SAFETY: the only other thread is libtest's, which waits for this one.
         unsafe { std::env::set_var(name, value) };
     }
     if !crate::options::current().is_plain {
-        findings::statics::separate(test, package, body);
+        findings::statics::separate(test, package, body)?;
     }
+    Ok(())
 }

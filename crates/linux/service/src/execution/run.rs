@@ -240,7 +240,7 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     statics::check(&input.options, findings, &mut verdict);
     strays::check_strays(findings, &mut verdict);
 
-    if let Some(anomaly) = failure_of(&mut verdict, &mut clients.answers) {
+    for anomaly in failures_of(&mut verdict, &mut clients.answers) {
         if let Some(panic) = trace.first_panic.as_ref().filter(|_| !input.options.is_plain) {
             anomaly.message += &format!("\n  note     the first panic was earlier: {panic}");
         }
@@ -258,11 +258,11 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     verdict
 }
 
-/// Returns a run's violation, or else the failure that its final checks suspect.
-fn failure_of<'a>(verdict: &'a mut Verdict, answers: &'a mut Answers) -> Option<&'a mut Anomaly> {
+/// Returns a run's violation, or else the failures that its final checks suspect.
+fn failures_of<'a>(verdict: &'a mut Verdict, answers: &'a mut Answers) -> Vec<&'a mut Anomaly> {
     match verdict {
-        Verdict::Violated(anomaly) => Some(anomaly),
-        _ => answers.found.suspicion.as_mut().map(|suspicion| &mut suspicion.anomaly),
+        Verdict::Violated(anomaly) => vec![anomaly],
+        _ => answers.found.suspicions.iter_mut().map(|suspicion| &mut suspicion.anomaly).collect(),
     }
 }
 
@@ -334,13 +334,15 @@ impl SharedRun {
 
         // A suspicion is reported only from the rerun that gives the final checks their full time.
         let is_reported = verdict.is_violated() || state.binding.patience() != Patience::None;
-        let failure = failure_of(verdict, &mut state.clients.answers).filter(|_| is_reported);
-        let Some(is_stuck) = failure.map(|anomaly| anomaly.checker == "progress") else { return };
+        let failures = failures_of(verdict, &mut state.clients.answers);
+        if !is_reported || !failures.iter().any(|anomaly| anomaly.checker == "progress") {
+            return;
+        }
         drop(state);
 
-        let tasks = is_stuck.then(|| self.describe_stuck_tasks(package, left.as_slice()));
-        if let Some(anomaly) = failure_of(verdict, &mut self.state().clients.answers) {
-            anomaly.message += &tasks.unwrap_or_default();
+        let tasks = self.describe_stuck_tasks(package, left.as_slice());
+        for anomaly in failures_of(verdict, &mut self.state().clients.answers) {
+            anomaly.message += &tasks;
         }
     }
 }

@@ -398,7 +398,7 @@ impl Secrets {
             Verdict::Unknown(why) => self.mask(why),
             Verdict::Violated(anomaly) => self.mask_anomaly(anomaly),
         }
-        if let Some(suspicion) = &mut liveness.suspicion {
+        for suspicion in &mut liveness.suspicions {
             self.mask_anomaly(&mut suspicion.anomaly);
         }
         for (error, _) in &mut outcome.errors {

@@ -34,6 +34,7 @@ impl Campaign<'_> {
         lines.extend(self.saga_line());
         lines.extend(details(self.fault_period_line()));
         lines.extend(self.unchecked_lines());
+        lines.extend(self.open_doubts().map(|doubt| format!("  unchecked  {doubt}")));
 
         for (fact, count) in &self.totals.facts {
             lines.extend(self.caveat_line(fact, count.cases));
@@ -132,17 +133,6 @@ impl Campaign<'_> {
     fn caveat_line(&self, fact: &Fact, count: u64) -> Option<String> {
         let cases = plural(count as usize, "case");
         Some(match fact {
-            Fact::UnclearFailure(function) => {
-                format!("  unchecked  {}", self.describe_unclear(function, count))
-            }
-            Fact::MayWait(op) => format!(
-                "  unchecked  whether a server is stuck, in {cases}: {op} also waits without \
-                 faults, and no other operation was seen to end that"
-            ),
-            Fact::MayRefuse => format!(
-                "  unchecked  whether the service works again, in {cases}: it ends with only \
-                 errors, but each operation also gets some without faults"
-            ),
             Fact::Note(text) => format!("  note     {text}"),
             Fact::UnaskedRecovery => format!(
                 "  unchecked  recovery in {cases}: add a `final`, or read $TRIBUNAL_PLAN in the \

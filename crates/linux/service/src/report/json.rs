@@ -39,6 +39,7 @@ impl Campaign<'_> {
             "invariants": Value::from_iter(self.compared()),
             "checked": Value::from_iter(self.checks()),
             "unchecked": totals.unchecked(&None).map_or(0, |(count, _)| count.cases),
+            "unjudged": Value::from_iter(self.open_doubts()),
             "unchecked_faults": Value::from_iter(faults),
             "operations": Value::from_iter(operations),
             "assumed": Value::from_iter(assumed),

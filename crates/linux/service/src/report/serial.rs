@@ -76,7 +76,7 @@ impl Campaign<'_> {
     }
 
     /// Returns whether the test says how a canceled request shows in the state.
-    pub(super) fn has_sagas(&self) -> bool {
+    pub(crate) fn has_sagas(&self) -> bool {
         self.options.requests.is_some_and(|requests| !requests.canceled.is_empty())
     }
 

@@ -1,5 +1,6 @@
-//! The warnings of a report: signs that a test is weaker than its author thinks, or that its system
-//! has a flaw which the test allows. Each says what to change.
+//! The warnings of a report: signs that a test could be stronger, or that its system has a flaw
+//! which the test allows. Each says what to change. Anything that could hide a violation is a
+//! [doubt](crate::evidence::doubts) instead.
 
 use crate::evidence::rules::Campaign;
 use crate::evidence::{Count, Fact};
@@ -12,7 +13,6 @@ impl Campaign<'_> {
         for (fact, count) in &self.totals.facts {
             warnings.extend(self.warning_about(fact, count));
         }
-        warnings.extend(self.saga_warning());
         warnings.extend(self.failover_warning());
 
         for key in self.unused_assumptions() {
@@ -27,15 +27,10 @@ impl Campaign<'_> {
         let cases = format!("in {}, such as seed {seed}", plural(*cases as usize, "case"));
         match fact {
             Fact::Unreachable(what) | Fact::Warning(what) => Some(what.clone()),
-            Fact::SlowRecovery if self.options.servers.is_some() => Some(format!(
-                "recovery was slow {cases}: some of the last operations got their answers only \
-                 when they were repeated, and those answers were not checked. If that is \
-                 intended, set `recovery_time` in [workload]"
-            )),
             Fact::SlowRecovery => Some(format!(
-                "recovery was slow {cases}: final got its answers only when it was repeated, \
-                 so they were not checked. Make it retry, because a pooled connection may be \
-                 dead, or set `recovery_time` in [workload]"
+                "recovery was slow {cases}: final got its answers only when it was repeated. Make \
+                 it retry, because a pooled connection may be dead, or set `recovery_time` in \
+                 [workload]"
             )),
             Fact::SlowState => Some(format!(
                 "recovery was slow {cases}: the results matched a serial run only after an \
@@ -59,16 +54,6 @@ impl Campaign<'_> {
             }
             _ => None,
         }
-    }
-
-    /// Returns a warning if a test of sagas has passed without canceling a request.
-    fn saga_warning(&self) -> Option<String> {
-        let is_untested = self.has_sagas() && !self.totals.has(&Fact::Canceled);
-        (is_untested && self.report.findings.is_empty()).then(|| {
-            "no request was canceled in any case, so compensation is untested. Check that \
-             `canceled` fits a row of `state`, and list a request whose last step is refused"
-                .to_owned()
-        })
     }
 
     /// Returns the keys of `unsimulated` that have certainly had no effect.

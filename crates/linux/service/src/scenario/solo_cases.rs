@@ -8,7 +8,7 @@ use super::{Service, ServiceCase};
 use crate::kinds::{REPEATS, TESTER, kinds_with_default, pick};
 use node::{Rng, mix};
 use std::time::Duration;
-use world::parts::{SERVICE_DEFAULT, fault_words};
+use world::parts::{SERVICE_DEFAULT, STOPPING, fault_words};
 use world::{FaultKind, Faults, Network};
 
 /// Preemptions are at most this long, unless the test lists `pause`.
@@ -73,6 +73,10 @@ impl Service {
         if self.faults.has(FaultKind::Replace) && !self.has_leaving_members() {
             return Err("the fault replace needs machines with `Machine::on_leave`".into());
         }
+
+        let names = self.groups.iter().map(|group| group.name.clone());
+        let may_stop = |name: &String| !self.faults_on(name).only(STOPPING).is_empty();
+        self.ledger.set_restartable(names.filter(may_stop).collect());
         Ok(())
     }
 }

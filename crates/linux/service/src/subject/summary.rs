@@ -96,6 +96,7 @@ impl Trials<'_> {
                 .map(|size| campaign.unmatched_entries(size.cases))
                 .unwrap_or_default(),
             seed: undecided_seed(&campaign).map(SeedToken::from),
+            example: seed_of(&campaign, campaign.reasons()).map(SeedToken::from),
             first_run: service.first_run.failures.clone(),
             evidence: Some(evidence_json(&campaign, planned, gaps)),
         }
@@ -190,15 +191,16 @@ impl Trials<'_> {
     }
 }
 
-/// Returns the seed of a case without a verdict, or else of one that shows why the campaign has
-/// checked too little.
+/// Returns the seed of a case that is unknown by itself.
 fn undecided_seed(campaign: &Campaign<'_>) -> Option<Seed> {
-    if let Some(count) = campaign.totals.facts.get(&Fact::Undecided) {
-        return Some(count.seed);
-    }
+    let undecided = campaign.totals.facts.get(&Fact::Undecided).map(|count| count.seed);
+    undecided.or_else(|| seed_of(campaign, campaign.reasons_of_case()))
+}
 
+/// Returns the seed of the first of these reasons that the report gives.
+fn seed_of(campaign: &Campaign<'_>, reasons: Vec<Reason>) -> Option<Seed> {
     let is_shown = |reason: &Reason| campaign.report.vacuous.contains(&reason.text);
-    campaign.reasons().into_iter().filter(is_shown).find_map(|reason| reason.seed)
+    reasons.into_iter().filter(is_shown).find_map(|reason| reason.seed)
 }
 
 /// Returns the object `evidence` of the report in JSON. `gaps` says what no fault has reached.

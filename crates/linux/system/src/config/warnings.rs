@@ -1,6 +1,4 @@
 //! Finds what is probably a mistake in a `tribunal.toml`, although its test can run.
-//!
-//! Most of these would let a test pass that checks less than its author believes.
 
 use super::System;
 use super::file::{File, Variables, Workload};
@@ -27,7 +25,9 @@ pub(crate) fn all(system: &System) -> Vec<String> {
         }
     }
 
-    warnings.extend(file.workload.iter().flat_map(of_scripts));
+    if let Some(journey) = file.workload.iter().find_map(|workload| workload.journey.as_ref()) {
+        warnings.extend(script_files::flaws(journey.get_ref()));
+    }
     for name in unused_upgrades(file) {
         warnings.push(format!("{name} never runs its `upgrade`: add `upgrade` to `faults`"));
     }
@@ -44,19 +44,15 @@ pub(crate) fn all(system: &System) -> Vec<String> {
     warnings
 }
 
-/// Returns the warnings about the scripts of a workload.
-fn of_scripts(workload: &Workload) -> Vec<String> {
-    let mut warnings = Vec::new();
+/// Describes each script that ignores the status of a check. A pass would say nothing about that.
+pub(crate) fn ignored_checks(workload: &Workload) -> Vec<String> {
+    let mut doubts = Vec::new();
     for (key, script) in [("script", &workload.script), ("final", &workload.r#final)] {
         if let Some(line) = script.as_ref().and_then(|script| ignored_check(script.get_ref())) {
-            warnings.push(format!("`{key}` goes on if `{line}` fails: start it with `set -e`"));
+            doubts.push(format!("`{key}` goes on if `{line}` fails: start it with `set -e`"));
         }
     }
-
-    if let Some(journey) = &workload.journey {
-        warnings.extend(script_files::flaws(journey.get_ref()));
-    }
-    warnings
+    doubts
 }
 
 /// Returns a line that looks like a check, although the shell ignores its exit status.
@@ -75,7 +71,7 @@ fn ignored_check(script: &str) -> Option<&str> {
     lines.find(|line| {
         let is_check = CHECKS.iter().any(|check| line.starts_with(check));
         let may_continue = line.contains("<<") || line.ends_with(['&', '|', '\\', '"', '\'']);
-        is_check && !line.contains("||") && !may_continue
+        is_check && !line.contains("||") && !line.contains("&&") && !may_continue
     })
 }
 

@@ -7,7 +7,7 @@ use super::uncounted::{NO_VALUE, Uncounted};
 use node::NodeId;
 use service::Failure;
 use service::driver::{
-    ADMIN_TIMEOUT, ChangeKind, Driver, Event, Operation, Operator, Role, Step, Turn,
+    ADMIN_TIMEOUT, ChangeKind, Driver, Event, Operation, Operator, Probe, Role, Step, Turn,
 };
 use std::process::Command;
 
@@ -58,6 +58,24 @@ impl Run<'_> {
             }
             Err(why) => Err(Failure::Info(format!("{name} {}", why.text))),
         };
+    }
+
+    /// Runs a probe's `admin` command on a server. The error completes a sentence about it.
+    pub(super) async fn probe_admin(&self, probe: &Probe, server: NodeId) -> Result<(), String> {
+        let name = probe.command.as_str();
+        let command = self.command_at(&self.workload.admin[name], server);
+        let mut result = self.exit_status(name, None, &command).await;
+
+        // A compaction may work only once after each update, and a case's clients may have used
+        // that up. So a control counts only a command that also works a second time.
+        if result.is_ok() && probe.is_before_update && self.driver.recovery().is_control() {
+            result = self.exit_status(name, None, &command).await;
+        }
+
+        let result = result.map_err(|why| why.text);
+        let outcome = result.as_ref().err().map_or("succeeds", String::as_str);
+        self.driver.story().note(server, &format!("`{name}` {outcome}"));
+        result
     }
 
     async fn exit_status(

@@ -164,8 +164,7 @@ impl<'a> Client<'a> {
     }
 
     /// Stands in for a program, with one run of a command for each line of the plan.
-    /// Returns `false` if the time limit ended the run early.
-    pub(super) async fn run_commands(&mut self) -> bool {
+    pub(super) async fn run_commands(&mut self) {
         let driver = self.run.driver;
         let turns = self.turns;
         match self.role {
@@ -181,19 +180,11 @@ impl<'a> Client<'a> {
                 () = self.perform(line) => false,
                 () = &mut crash => true,
             };
-            if !is_killed {
-                continue;
+            if is_killed {
+                self.end(Err("ends with its client's crash".to_owned())).await;
+                crash = Box::pin(turns.crash());
             }
-            self.end(Err("ends with its client's crash".to_owned())).await;
-
-            // Requests that are added to check recovery get no faults, so here the time limit has
-            // killed the client. A client that a fault has killed goes on with its next line.
-            if driver.recovery().is_added() {
-                return false;
-            }
-            crash = Box::pin(turns.crash());
         }
-        true
     }
 
     /// Runs the command for a line of the plan, and records its operation.

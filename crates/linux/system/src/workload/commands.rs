@@ -18,8 +18,8 @@ use std::time::Duration;
 
 /// How long a command may take, unless the file has a `call_timeout`.
 const TIMEOUT: Duration = Duration::from_secs(2);
-const SEVERAL_NUMBERS: &str = "`read` has printed several numbers, which counts as a failure, \
-    because `write` replaces one value. If your update adds to a set, name it `add`";
+const SEVERAL_NUMBERS: &str = "`read` prints several numbers, although `write` replaces one value, \
+    so no checker sees them. If your update adds to a set, name it `add`";
 
 /// An operation that has certainly worked.
 pub(super) struct Success {
@@ -159,7 +159,7 @@ impl<'a> Attempt<'a> {
         let is_set = self.run.workload.add.is_some();
         let result = if is_set { parse_set(&stdout) } else { parse_register(&stdout) };
         if result.is_none() && parse_set(&stdout).is_some() {
-            self.run.driver.evidence().add_fact(Fact::Warning(SEVERAL_NUMBERS.to_owned()));
+            self.run.driver.evidence().add_fact(Fact::doubtful("outputs", SEVERAL_NUMBERS));
         }
         result
     }

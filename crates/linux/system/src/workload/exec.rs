@@ -46,12 +46,22 @@ impl Run<'_> {
 
     /// Runs a command of the workload, and judges its exit status.
     pub(super) async fn exec(&self, role: Role, script: Option<&str>, operations: u16) {
+        self.exec_with(role, script, operations, &Turns::new(self, role, operations)).await;
+    }
+
+    /// Like [`exec`](Self::exec), with these calls.
+    pub(super) async fn exec_with(
+        &self,
+        role: Role,
+        script: Option<&str>,
+        operations: u16,
+        turns: &Turns<'_>,
+    ) {
         let command = self.command_of(role, script, operations);
         let driver = self.driver;
         let start = driver.now();
-        let turns = Turns::new(self, role, operations);
         let output = loop {
-            match Client::new(self, role, &turns).run(&command).await {
+            match Client::new(self, role, turns).run(&command).await {
                 Some(output) => break output,
                 // A fault has killed the client. It is restarted only if it reads the plan, and so
                 // continues where it stopped. Any other client would repeat its first operations.

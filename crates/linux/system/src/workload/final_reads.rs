@@ -18,10 +18,10 @@ use serde_json::Value;
 use serial_oracle::json;
 use std::collections::BTreeMap;
 
-const MAY_LAG: &str = "\n  The read was repeated for a minute. If a replica may lag for longer, \
+const MAY_LAG: &str = "\n  The read was repeated for five minutes. If a replica may lag for longer, \
     set `recovery_time` in [workload]";
 
-/// The latest final read that each server has answered.
+/// The latest final read that each server has answered. A later failure does not erase it.
 #[derive(Default)]
 pub(super) struct FinalReads(BTreeMap<NodeId, FinalRead>);
 
@@ -34,8 +34,6 @@ struct FinalRead {
     is_incomplete: bool,
     /// The committed appends that it lacks, if it is a transaction.
     lost_appends: Vec<Append>,
-    /// Whether a later read from this server has failed. It may have caught up since.
-    is_outdated: bool,
 }
 
 impl FinalReads {
@@ -72,19 +70,14 @@ impl FinalReads {
         behind
     }
 
-    /// Records that a server's read has failed.
-    pub(super) fn add_failure(&mut self, server: NodeId) {
-        self.0.entry(server).and_modify(|read| read.is_outdated = true);
-    }
-
-    /// Returns whether a server's latest answer has lacked a number.
-    pub(super) fn lags(&self, server: NodeId) -> bool {
-        self.0.get(&server).is_some_and(|read| read.is_incomplete)
+    /// Returns the servers whose latest answers have lacked a number.
+    pub(super) fn lagging(&self) -> Vec<NodeId> {
+        self.0.iter().filter(|(_, read)| read.is_incomplete).map(|(server, _)| *server).collect()
     }
 
     /// Returns the latest read of a server that has not caught up.
     fn last_incomplete(&self) -> Option<&FinalRead> {
-        let incomplete = self.0.values().filter(|read| read.is_incomplete && !read.is_outdated);
+        let incomplete = self.0.values().filter(|read| read.is_incomplete);
         incomplete.max_by_key(|read| read.entry)
     }
 
@@ -128,9 +121,9 @@ impl FinalReads {
 
     /// Checks that no server has lost an append of a committed transaction.
     pub(super) fn judge_appends(&self, run: &Run<'_>) -> Verdict {
-        let current = self.0.iter().filter(|(_, read)| !read.is_outdated);
+        let reads = self.0.iter();
         let mut losses =
-            current.filter_map(|(server, read)| Some((server, read, read.lost_appends.first()?)));
+            reads.filter_map(|(server, read)| Some((server, read, read.lost_appends.first()?)));
         let Some((server, read, Append { key, value, call })) = losses.next() else {
             return Verdict::Holds;
         };

@@ -22,6 +22,7 @@ mod exec;
 mod final_reads;
 mod looks;
 mod plan;
+mod probes;
 mod proxy;
 mod recovery;
 mod replies;
@@ -34,6 +35,7 @@ mod uncounted;
 
 use crate::config::System;
 use crate::config::file::Workload;
+use crate::config::warnings::ignored_checks;
 use crate::history::History;
 use crate::machines::Machines;
 use crate::requests::journey::Journey;
@@ -43,6 +45,7 @@ use explorer::Verdict;
 use final_reads::FinalReads;
 use futures_util::future::{FutureExt as _, join_all, join4};
 use node::NodeId;
+use probes::Prober;
 use samples::{Sampler, Samples};
 use service::Trial;
 use service::driver::Assertions;
@@ -50,9 +53,10 @@ use service::driver::{Driver, Event, Fact, LIMIT, Parts, Role};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::process::Command;
 use std::time::Duration;
+use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 use transactions::Dialect;
-use turns::Turns;
+use turns::{Order, Turns};
 use uncounted::Tally;
 
 /// The file to which clients write their operations.
@@ -83,8 +87,6 @@ pub(crate) struct Run<'a> {
     /// The results of the workload's commands, with the outputs that did not count as successes.
     tally: RefCell<Tally>,
     final_reads: RefCell<FinalReads>,
-    /// Whether no server has taken the update after the heal.
-    lacks_final_update: Cell<bool>,
     /// The scene of a journey, once it has been reached.
     pub(crate) scene: OnceCell<Scene>,
 }
@@ -127,7 +129,6 @@ pub(crate) async fn run(
         tally: RefCell::default(),
         dialect: OnceCell::new(),
         final_reads: RefCell::default(),
-        lacks_final_update: Cell::new(false),
         scene: OnceCell::new(),
     };
     set_up(&run).await;
@@ -243,56 +244,52 @@ async fn settle(run: &Run<'_>) {
     }
 }
 
-/// Runs the final command, and checks the history and the recovery.
+/// Runs the final command or the probes, and checks the history and the recovery.
 async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
-    let driver = run.driver;
+    let Run { driver, workload, .. } = *run;
     let began = driver.now();
-    run_final(run, operations).await;
+    let prober = workload.servers.as_ref().map(|_| Prober::new(run));
+
+    let mut digests = Verdict::Holds;
+    if let Some(last) = &workload.r#final {
+        run_final(run, last.get_ref(), operations).await;
+    } else if let Some(prober) = &prober {
+        digests = prober.probe_all(operations).await;
+    }
     run.report_uncounted();
+    for doubt in ignored_checks(workload) {
+        driver.evidence().add_fact(Fact::doubtful("statuses", &doubt));
+    }
 
+    // The first violation is the verdict, so each check runs only if all before it have passed. A
+    // control has no verdict: it records how the system behaves without faults.
     let final_reads = run.final_reads.take();
-    let mut verdict = judge_history(run, &final_reads).await;
-
-    // A control has no verdict. It only records how the system behaves without faults, for the
-    // check of recovery to compare with.
-    if driver.recovery().is_control() {
-        run.check_recovery(operations, driver.now() - began).await;
-        return Verdict::Holds;
+    let is_control = driver.recovery().is_control();
+    let verdict = judge_history(run, &final_reads).await;
+    let verdict = if verdict.holds() { final_reads.judge_appends(run) } else { verdict };
+    if !verdict.holds() && !is_control {
+        return verdict;
     }
 
-    // The first violation is the verdict, so each check runs only if all before it have passed.
-    if verdict.holds() {
-        verdict = final_reads.judge_appends(run);
+    if let Some(prober) = prober.filter(|_| workload.r#final.is_some()) {
+        digests = prober.probe_after_final().await;
     }
-    if verdict.holds() {
-        verdict = run.compare_digests().await;
+    if !digests.holds() && !is_control {
+        return digests;
     }
-    if verdict.holds() {
-        run.check_recovery(operations, driver.now() - began).await;
-    }
-    verdict
+    run.check_recovery(operations, driver.now() - began).await;
+    Verdict::Holds
 }
 
-/// Runs `final`, or else the calls to all `servers` that replace it.
-async fn run_final(run: &Run<'_>, operations: u16) {
-    let Run { driver, workload, .. } = run;
-    match &workload.r#final {
-        // In a control without clients, `final` could wait forever for their work, so it gets a
-        // time limit.
-        Some(_) if operations == 0 && driver.recovery().is_control() => {
-            driver.recovery().round(Role::Final, run.ask(Role::Final, NO_OPERATIONS, LIMIT)).await
-        }
-        Some(last) => {
-            let command = run.exec(Role::Final, Some(last.get_ref()), operations);
-            driver.recovery().round(Role::Final, command.map(|()| true)).await;
-        }
-        None if workload.servers.is_some() => {
-            driver
-                .recovery()
-                .round(Role::Final, run.call_servers(Role::Final, operations).map(|()| true))
-                .await;
-        }
-        None => {}
+/// Runs `final`, as the first round of the check of recovery.
+async fn run_final(run: &Run<'_>, script: &str, operations: u16) {
+    let recovery = run.driver.recovery();
+    if operations == 0 && recovery.is_control() {
+        // Without clients, `final` could wait forever for their work, so it gets a time limit.
+        recovery.round(Role::Final, run.ask(Role::Final, NO_OPERATIONS, LIMIT)).await;
+    } else {
+        let command = run.exec(Role::Final, Some(script), operations);
+        recovery.round(Role::Final, command.map(|()| true)).await;
     }
 }
 
@@ -388,14 +385,15 @@ impl Run<'_> {
     }
 
     /// Works through the plan of a test with `servers`: with its commands, or with its program.
-    async fn call_servers(&self, role: Role, operations: u16) {
+    /// With `orders`, those are the plan.
+    async fn call_servers(&self, role: Role, operations: u16, orders: Option<Receiver<Order>>) {
+        let turns = Turns::new(self, role, operations).following(orders);
         if self.workload.has_commands() {
-            Client::new(self, role, &Turns::new(self, role, operations)).run_commands().await;
-            return;
+            return Client::new(self, role, &turns).run_commands().await;
         }
 
         let script = self.workload.run.as_ref().map(|script| script.get_ref().as_str());
-        self.exec(role, script, operations).await;
+        self.exec_with(role, script, operations, &turns).await;
         if self.driver.seed().is_none() && !self.driver.calls().reads_plan() {
             let why = "with `servers`, a client must take each operation from $TRIBUNAL_PLAN";
             self.driver.refuse(why.to_owned()).await
@@ -413,7 +411,7 @@ impl Run<'_> {
         let all = join_all(busy.map(async |(id, quota)| match self.workload.template {
             Some(_) => self.drive_template(id, *quota).await,
             None if self.workload.servers.is_some() => {
-                self.call_servers(Role::Client(id), *quota).await
+                self.call_servers(Role::Client(id), *quota, None).await
             }
             None if self.workload.is_idle() => self.idle(id, *quota).await,
             None => self.exec(Role::Client(id), client, *quota).await,

@@ -30,18 +30,13 @@ fn key_of(fields: &Value) -> Option<String> {
     key.map(|key| one_line(&key.to_string()))
 }
 
-/// Hashes an error, so that it can be compared with that of a control.
-///
-/// Words that vary by themselves are left out: the key, and those with digits. So "timeout after
-/// 1002ms" equals "timeout after 1017ms". Three digits stay, because they may be a status like 503.
+/// Hashes the error of an operation, so that it can be compared with that of a control.
 fn fingerprint(fields: &Value) -> u64 {
-    let error = json::word(&fields["error"]);
     let key = json::word(&fields["key"]);
-
-    let is_kept =
-        |word: &&str| *word != key && (word.len() == 3 || !word.contains(char::is_numeric));
-    let words = error.split(|c: char| !c.is_alphanumeric()).filter(is_kept);
-    words.flat_map(str::bytes).fold(0, |hash, byte| node::mix(hash, byte.into()))
+    service::driver::fingerprint(&json::word(&fields["error"]), |word| {
+        // Three digits may be a status like 503.
+        word != key && (word.len() == 3 || !word.contains(char::is_numeric))
+    })
 }
 
 impl Run<'_> {
@@ -77,8 +72,10 @@ impl Run<'_> {
         // always runs one, because the case needs results to compare with.
         let needs_client =
             workload.has_clients() && (recovery.is_control() || !recovery.has_shown_recovery());
-        if must_recover && has_final {
+        if must_recover && workload.r#final.is_some() {
             self.ask_in_rounds(Role::Final, operations, WELL + took).await;
+        } else if has_final {
+            // The probes of a cluster have had their own retries.
         } else if must_recover && needs_client {
             // Only a client that reads its operations from the plan can be given fresh ones.
             if driver.calls().reads_plan() || recovery.is_control() {
@@ -126,10 +123,6 @@ impl Run<'_> {
     pub(super) async fn ask(&self, role: Role, operations: u16, limit: Duration) -> bool {
         let turns = Turns::new(self, role, operations).added(limit);
         let own = if role == Role::Final { self.workload.r#final.as_ref() } else { None };
-        if own.is_none() && self.workload.has_commands() {
-            return Client::new(self, role, &turns).run_commands().await;
-        }
-
         let script = own.or(self.workload.run.as_ref()).map(|script| script.get_ref().as_str());
         let command = self.command_of(role, script, operations);
         let output = Client::new(self, role, &turns).run(&command).await;
@@ -154,11 +147,16 @@ impl Run<'_> {
         let function = one_line(&json::word(&invocation["f"]).to_lowercase());
         // A healthy system can refuse a conditional operation, such as a compare-and-set.
         let is_conditional = self.workload.check.iter().any(|check| check.may_refuse(&function));
+        // A probe's command has no rival, so whatever it gets instead of an answer is an error.
+        let is_command =
+            is_final && self.workload.has_commands() && self.workload.r#final.is_none();
+        let is_conditional = is_conditional && !is_command;
         let machine = recovery.replier(role, start);
 
         let response = match (end["type"].as_str(), end["refused"].as_bool()) {
             // A success shows a working system, and so does a failure with `"refused": true`.
             (Some("ok"), _) | (_, Some(true)) => Response::Answered,
+            _ if is_command => Response::ANY_ERROR,
             // No machine has replied, as after a timeout, or the client has reported no result.
             _ if machine.is_none() || end.is_null() => Response::Silent,
             // A plain failure may be a correct refusal or an outage. The checker can sometimes
@@ -176,15 +174,19 @@ impl Run<'_> {
         };
 
         // A final read may fail just because its key was never written. The judge therefore needs
-        // to know whether a client has used the key successfully. The calls that replace `final`
-        // include an update.
-        let key = if is_final { key_of(invocation) } else { None };
-        let is_touched = is_final
-            && self.workload.r#final.is_some()
+        // to know whether a client has used the key successfully.
+        let is_own_final = is_final && self.workload.r#final.is_some();
+        let key = if is_own_final { key_of(invocation) } else { None };
+        let is_touched = is_own_final
             && !is_conditional
             && response != Response::Answered
             && self.has_client_success(key.as_deref());
 
+        let failure = match json::word(&end["error"]) {
+            why if is_command => why,
+            _ if end["error"].is_null() => "gets no answer".to_owned(),
+            why => format!("fails with {why}"),
+        };
         recovery.note_response(Asked {
             function,
             key,
@@ -193,6 +195,8 @@ impl Run<'_> {
             machine,
             is_conditional,
             is_touched,
+            probe: None,
+            failure: if is_final { one_line(&failure) } else { String::new() },
         });
     }
 

@@ -8,13 +8,14 @@
 //! write also blocks until its call is due, so that a fault can be aimed at that operation.
 
 use super::Run;
-use super::plan::{FinalCalls, Line};
+use super::plan::Line;
 use node::NodeId;
 use service::driver::{Assignment, CallFault, CallRole, Role, Turn};
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
 use world::Kind;
 
 /// The calls of one client, and the faults that the case has placed on them.
@@ -45,8 +46,17 @@ pub(crate) struct Turns<'a> {
     limit: Option<Duration>,
     /// Whether the client ignores `count`, and takes calls until the case has no more.
     is_open_ended: bool,
-    /// The operations after the heal, if this client runs in place of `final`.
-    final_calls: Cell<Option<FinalCalls>>,
+    /// The source of its lines, if this client makes the [probes](super::probes) after the heal.
+    orders: Cell<Option<mpsc::Receiver<Order>>>,
+    /// Reports the end of the latest of those operations.
+    done: Cell<Option<oneshot::Sender<()>>>,
+}
+
+/// An operation of a probe.
+pub(super) struct Order {
+    pub(super) line: Line,
+    /// Gets a message when the client asks for its next line, and so has finished this one.
+    pub(super) done: oneshot::Sender<()>,
 }
 
 /// A fault that delivers the HTTP requests of a call a second time.
@@ -66,10 +76,10 @@ impl<'a> Turns<'a> {
     pub(crate) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
         let client = role.client();
         let has_servers = run.workload.servers.is_some();
-        let replaces_final = has_servers && role == Role::Final && run.workload.r#final.is_none();
         Self {
             is_open_ended: has_servers && run.driver.seed().is_some(),
-            final_calls: Cell::new(replaces_final.then(|| FinalCalls::new(run))),
+            orders: Cell::default(),
+            done: Cell::default(),
             run,
             client,
             count: if client.is_some() { operations } else { 0 },
@@ -83,6 +93,11 @@ impl<'a> Turns<'a> {
             crash: Cell::default(),
             limit: None,
         }
+    }
+
+    /// Gives the command these lines in place of the case's calls, if there are any.
+    pub(super) fn following(self, orders: Option<mpsc::Receiver<Order>>) -> Self {
+        Self { orders: Cell::new(orders), ..self }
     }
 
     /// Gives the command fresh lines of the plan, and a time limit.
@@ -210,9 +225,13 @@ impl<'a> Turns<'a> {
         let calls = self.run.driver.calls();
         self.reads_plan.set(true);
 
-        if let Some(mut final_calls) = self.final_calls.take() {
-            let line = final_calls.next(self.run).await?;
-            self.final_calls.set(Some(final_calls));
+        if let Some(mut orders) = self.orders.take() {
+            if let Some(done) = self.done.take() {
+                _ = done.send(());
+            }
+            let Order { line, done } = orders.recv().await?;
+            self.orders.set(Some(orders));
+            self.done.set(Some(done));
             self.server.set(line.assignment.map(|assignment| assignment.server));
             return Some(line);
         }

@@ -245,7 +245,7 @@ async fn lost_sessions(trial: Trial) -> Verdict {
 
 trial!(errors_after_every_restart_are_no_recovery, {allow_unchecked: &["crash", "restart", "crash_loop", "power_loss", "failed_sync"]},
     lost_sessions,
-    ["VIOLATED   no recovery: the service gives only errors"]);
+    ["VIOLATED   no recovery", "only errors, such as `no such session`"]);
 
 /// The server answers only while a variable of the body lives.
 async fn owned_by_the_body(trial: Trial) -> Verdict {

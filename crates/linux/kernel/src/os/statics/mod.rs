@@ -6,6 +6,7 @@
 //! real one has started, and runs the constructors again.
 //!
 //! - `objects`: the executable and its libraries, with their first values
+//! - `pages`: the large ranges of statics, whose pages a switch moves
 //! - `table`: the executable's symbols
 //! - `references`: the statics that a function can reach
 //! - `sharing`: the statics of which all processes have one copy
@@ -13,6 +14,7 @@
 //! - `parking`: keeps apart the threads that wait for the copies of one `parking_lot` lock
 
 mod objects;
+mod pages;
 mod parking;
 mod references;
 mod sharing;
@@ -24,6 +26,7 @@ pub use watched::{CodeMarkers, StaticUse, Usage};
 
 use super::{executable, raw};
 use objects::{Constructor, Object};
+use pages::Pages;
 use parking::Parking;
 use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -50,7 +53,7 @@ struct Images {
     /// The statics that a switch copies.
     copied: Vec<Range<usize>>,
     /// The whole pages of statics that a switch moves.
-    moved: Vec<Range<usize>>,
+    moved: Vec<Pages>,
     constructors: Vec<Constructor>,
     watched: Vec<Watched>,
     parking: Parking,
@@ -183,28 +186,23 @@ impl Images {
         )??;
 
         let page = raw::auxiliary(libc::AT_PAGESZ);
-        let (mut copied, mut moved) = (Vec::new(), Vec::new());
+        let mut copied = Vec::new();
+        let mut moved = Vec::new();
         for range in plan.own {
-            if range.len() < MIN_MOVED_LEN + 2 * page {
-                copied.push(range);
-            } else {
-                let pages = range.start.next_multiple_of(page)..range.end / page * page;
-                copied.extend([range.start..pages.start, pages.end..range.end]);
-                moved.push(pages);
+            // One move can take only one map, and initialized statics and zeroed ones are in two.
+            let middle = range.start + objects::first_values(range.clone()).len();
+            for part in [range.start..middle, middle..range.end] {
+                if part.len() < MIN_MOVED_LEN + 2 * page {
+                    copied.push(part);
+                } else {
+                    let pages = part.start.next_multiple_of(page)..part.end / page * page;
+                    copied.extend([part.start..pages.start, pages.end..part.end]);
+                    // SAFETY: these are whole pages of statics, and the other threads are idle.
+                    moved.push(unsafe { Pages::new(pages) }?);
+                }
             }
         }
         copied.retain(|range| !range.is_empty());
-
-        // One move can take only one map, but initialized statics and zeroed ones start in two.
-        for pages in &moved {
-            let map = objects::map_zeros(pages.len());
-            // SAFETY: the map has the range's length. The pages keep their contents, and the other
-            // threads are idle.
-            unsafe {
-                objects::copy_unless_zero(pages.start, map, pages.len());
-                move_pages(map, pages.start, pages.len());
-            }
-        }
 
         let bytes = vec![0; copied.iter().map(Range::len).sum()];
         let all = vec![Image { bytes, maps: vec![0; moved.len()] }];
@@ -213,7 +211,7 @@ impl Images {
     }
 
     fn has(&self, address: usize) -> bool {
-        table::covers(&self.copied, address) || table::covers(&self.moved, address)
+        table::covers(&self.copied, address) || self.moved.iter().any(|pages| pages.has(address))
     }
 
     fn create(&mut self) -> ImageId {
@@ -224,14 +222,7 @@ impl Images {
             bytes.resize(end, 0);
         }
 
-        let fill = |pages: &Range<usize>| {
-            let first = objects::first_values(pages.clone());
-            let map = objects::map_zeros(pages.len());
-            // SAFETY: the new map is at least as long as `first`.
-            unsafe { objects::copy_unless_zero(first.as_ptr().addr(), map, first.len()) };
-            map
-        };
-        self.all.push(Image { bytes, maps: self.moved.iter().map(fill).collect() });
+        self.all.push(Image { bytes, maps: self.moved.iter().map(Pages::map_first).collect() });
         ImageId(self.all.len() - 1)
     }
 
@@ -253,27 +244,12 @@ impl Images {
         }
 
         for (index, pages) in self.moved.iter().enumerate() {
-            old.maps[index] = objects::map_zeros(pages.len());
-            // SAFETY: all three are whole maps of this length, and nothing uses the statics.
-            unsafe {
-                move_pages(pages.start, old.maps[index], pages.len());
-                move_pages(new.maps[index], pages.start, pages.len());
-            }
+            // SAFETY: the image's map is of these pages, and nothing uses the statics.
+            old.maps[index] = unsafe { pages.replace(new.maps[index]) };
         }
 
         self.loaded = next;
         // SAFETY: the threads of both images are suspended.
         unsafe { self.parking.switch(previous, next, |address| self.has(address)) };
     }
-}
-
-/// Moves a map to another address, and replaces what was there.
-///
-/// # Safety
-/// `from` must be in one map of at least this length, and nothing may use either range.
-unsafe fn move_pages(from: usize, to: usize, len: usize) {
-    let flags = (libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED) as usize;
-    // SAFETY: the caller vouches for both ranges.
-    let moved = unsafe { raw::syscall(libc::SYS_mremap, [from, len, len, flags, to, 0]) };
-    assert!(moved as usize == to, "the host cannot move the pages of statics: error {}", -moved);
 }

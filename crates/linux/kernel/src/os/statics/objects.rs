@@ -64,7 +64,7 @@ extern "C" fn copy_first_values() {
             let map = map_zeros(len.max(1));
             // SAFETY: both ranges have this length, no other thread exists, and the map stays.
             let bytes = unsafe {
-                copy_unless_zero(start, map, len);
+                copy_changes(bytes_at(start..start + len), map, &[]);
                 bytes_at(map..map + len)
             };
             *slot = FirstValues { start, bytes };
@@ -202,19 +202,20 @@ pub(super) fn map_zeros(len: usize) -> usize {
     usize::try_from(map).expect("the host has memory for a copy of the statics")
 }
 
-/// Copies memory to a map of zeros, whose pages take no memory where they stay zero.
+/// Copies `bytes` to a private map, whose pages take no memory where they stay as they are. The map
+/// has the contents `old`, and then zeros.
 ///
 /// # Safety
-/// Both ranges must be valid and distinct, and nothing else may be using them.
-pub(super) unsafe fn copy_unless_zero(from: usize, to: usize, len: usize) {
+/// The map must be as long as `bytes` and apart from them, and nothing else may be using it.
+pub(super) unsafe fn copy_changes(bytes: &[u8], map: usize, old: &[u8]) {
     const ZEROS: &[u8] = &[0; 4096];
-    // SAFETY: the caller vouches for it.
-    let chunks = unsafe { bytes_at(from..from + len) }.chunks(ZEROS.len());
+    let old_chunks = old.chunks(ZEROS.len()).chain(std::iter::repeat(ZEROS));
+    let chunks = bytes.chunks(ZEROS.len()).zip(old_chunks);
 
-    for (address, chunk) in (to..).step_by(ZEROS.len()).zip(chunks) {
-        if chunk != &ZEROS[..chunk.len()] {
+    for (address, (chunk, old)) in (map..).step_by(ZEROS.len()).zip(chunks) {
+        if !old.starts_with(chunk) {
             let place = std::ptr::with_exposed_provenance_mut::<u8>(address);
-            // SAFETY: the chunk has the same offset in both ranges.
+            // SAFETY: the chunk has the same offset in `bytes` and in the map.
             unsafe { place.copy_from_nonoverlapping(chunk.as_ptr(), chunk.len()) };
         }
     }

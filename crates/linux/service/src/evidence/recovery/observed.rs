@@ -4,6 +4,8 @@
 //! of all faults. A *round* is one run of the final command, or of a client, after the heal. A
 //! *refusal* is a failure that a healthy system may return, such as "sold out".
 
+use crate::evidence::Fact;
+use crate::evidence::doubts::Refusal;
 use crate::evidence::judge::{Event, Role};
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
@@ -26,6 +28,44 @@ pub enum Response {
     Answered,
 }
 
+impl Response {
+    /// The failure of a command whose failures need not be told apart.
+    pub const ANY_ERROR: Self = Self::Error(0);
+}
+
+/// Hashes the words of an error that `is_kept` accepts, which should be those that do not vary by
+/// themselves. Then "timeout after 1002ms" equals "timeout after 1017ms".
+pub fn fingerprint(error: &str, is_kept: impl Fn(&str) -> bool) -> u64 {
+    let words = error.split(|letter: char| !letter.is_alphanumeric()).filter(|word| is_kept(word));
+    words.flat_map(str::bytes).fold(0, |hash, byte| node::mix(hash, byte.into()))
+}
+
+/// A step after the heal that tries one of a cluster's commands on each server.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Probe {
+    /// `read`, `update`, `digest`, or the name of an `admin` command.
+    pub command: String,
+    /// Whether no update has followed the faults yet. One might repair their damage.
+    pub is_before_update: bool,
+}
+
+impl Probe {
+    /// Returns the probe of a command that precedes the update.
+    pub fn before_update(command: &str) -> Self {
+        Self { command: command.to_owned(), is_before_update: true }
+    }
+
+    /// Returns the probe of the update, or of a command that follows it.
+    pub fn after_update(command: &str) -> Self {
+        Self { command: command.to_owned(), is_before_update: false }
+    }
+
+    /// Returns the words that a message needs to say when the probe was made.
+    pub fn describe_time(&self) -> &'static str {
+        if self.is_before_update { " without a further update" } else { "" }
+    }
+}
+
 /// One attempt at an operation, after it has ended.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Asked {
@@ -37,12 +77,16 @@ pub struct Asked {
     pub start: Duration,
     /// How it has ended.
     pub response: Response,
-    /// The machine that has replied last.
+    /// The server that a probe has asked, or else the machine that has replied last.
     pub machine: Option<u16>,
     /// Whether the checker's model can refuse its function, as with acquiring a held lock.
     pub is_conditional: bool,
     /// Whether a client's operation on its key has succeeded.
     pub is_touched: bool,
+    /// The probe to which it belongs.
+    pub probe: Option<Probe>,
+    /// Completes a sentence about a probe's failure, as in "gets the reply 503".
+    pub failure: String,
 }
 
 /// An exit of a machine's program after the heal, with a status that `restart` does not list.
@@ -83,9 +127,12 @@ pub(crate) struct Observed {
     pub(crate) workload: Vec<Asked>,
     /// The operations of each round, oldest round first.
     pub(crate) rounds: Vec<Vec<Asked>>,
+    /// The operations of a cluster's probes. Each probe has its own retries, so they are one round.
+    pub(crate) probes: Vec<Asked>,
     /// The recent exits, if they had not stopped by the end of the watch.
     pub(crate) exits: Vec<LateExit>,
-    /// The number of machines that have stayed down, as `may_lose` allows.
+    /// The number of machines that need not answer: those that `may_lose` lets stay down, and
+    /// those that have left their cluster.
     pub(crate) lost: usize,
     /// The groups that have ended as one-off tasks.
     pub(crate) finished: Vec<FinishedTask>,
@@ -136,16 +183,54 @@ impl Asked {
         matches!(self.response, Response::Fail(_))
     }
 
-    /// Returns whether both are attempts at one operation: the same function on the same key.
+    /// Returns what identifies its `fail` throughout a search.
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
+        let Response::Fail(error) = self.response else { return None };
+        Some(Refusal { function: self.function.clone(), error })
+    }
+
+    /// Returns the fact that records this failure, if no control can decide it.
+    pub(super) fn doubt(&self) -> Fact {
+        match self.refusal() {
+            // The same error for a key that was never written would settle nothing.
+            Some(Refusal { function, .. }) if self.is_touched => {
+                let text = format!(
+                    "{function:?} fails after the faults for a key that a client has used, so its \
+                     data may be lost. Record a missing key as an `ok` with the value null, which \
+                     the checker can judge"
+                );
+                Fact::doubtful(&function, &text)
+            }
+            Some(refusal) => Fact::UnexplainedRefusal(refusal),
+            None => Fact::UnclearFailure(self.function.clone()),
+        }
+    }
+
+    /// Returns whether both use one function, or belong to probes of one command. A probe leaves
+    /// the function to its client, which may choose another in each attempt.
+    pub(super) fn is_same_kind(&self, other: &Self) -> bool {
+        match (&self.probe, &other.probe) {
+            (Some(probe), Some(other)) => probe.command == other.command,
+            (None, None) => self.function == other.function,
+            _ => false,
+        }
+    }
+
+    /// Returns whether both are attempts at one operation: one probe, or one function on one key.
     pub(super) fn is_same_operation(&self, other: &Self) -> bool {
-        self.function == other.function && self.key == other.key
+        self.is_same_kind(other) && self.key == other.key && self.probe == other.probe
     }
 }
 
 impl Observed {
-    /// Iterates over the attempts of the workload, and then those of the rounds.
+    /// Iterates over the rounds, and then the probes as one more.
+    pub(super) fn all_rounds(&self) -> impl Iterator<Item = &Vec<Asked>> {
+        self.rounds.iter().chain([&self.probes])
+    }
+
+    /// Iterates over the attempts of the workload, and then those after the heal.
     pub(super) fn attempts(&self) -> impl Iterator<Item = &Asked> {
-        self.workload.iter().chain(self.rounds.iter().flatten())
+        self.workload.iter().chain(self.all_rounds().flatten())
     }
 
     /// Iterates over the attempts with one function, on any key.
@@ -155,7 +240,7 @@ impl Observed {
 
     /// Iterates over the answered attempts at the same operation as `asked`, in all rounds.
     pub(super) fn answers_to(&self, asked: &Asked) -> impl Iterator<Item = &Asked> {
-        let attempts = self.rounds.iter().flatten();
+        let attempts = self.all_rounds().flatten();
         attempts.filter(move |other| other.is_same_operation(asked) && other.is_answered())
     }
 }

@@ -6,6 +6,7 @@
 
 use super::attempts::{Attempts, Stragglers};
 use crate::connections;
+use crate::evidence::liveness::{SILENCE, error_of};
 use crate::evidence::{Fact, Variation};
 use crate::execution::findings::panics::block_on;
 use crate::execution::state::agenda::{CountFrom, Due, Moment};
@@ -76,6 +77,18 @@ impl Ending {
         } else {
             Self::Hung
         }
+    }
+
+    /// Returns the fingerprint of a call's error, if it has not succeeded.
+    pub(in crate::execution) fn error(
+        self,
+        workload: &Workload,
+        call: &Call<Data>,
+        result: &Answered,
+    ) -> Option<u64> {
+        let failure = result.as_ref().err()?;
+        let op = (workload.show)(&call.op).unwrap_or_default();
+        Some(if self == Self::Hung { SILENCE } else { error_of(&op, failure) })
     }
 }
 
@@ -190,7 +203,10 @@ impl SharedRun {
                 Err(Failure::Info(NO_ANSWER.into()))
             };
 
-            self.state().note_ending(&call, Ending::of(&result, start), began_after_heal);
+            let ending = Ending::of(&result, start);
+            let error = ending.error(&workload, &call, &result);
+            self.state().clients.answers.add_result(call.id, error, began_after_heal);
+            self.state().note_ending(&call, ending, began_after_heal);
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);
             self.state().finish_call(call.id, is_answered);
@@ -325,15 +341,15 @@ impl State {
     /// Records whether a call's server has answered, for the final checks. Only a call that began
     /// after the heal counts as hung, because a fault explains any other.
     fn note_ending(&mut self, call: &Call<Data>, ending: Ending, began_after_heal: bool) {
-        let (answers, is_healed) = (&mut self.clients.answers, self.faults.is_healed());
+        let answers = &mut self.clients.answers;
         match ending {
-            Ending::Succeeded => answers.add_success(call.to, began_after_heal),
-            Ending::Refused => answers.add_error(call.id),
+            Ending::Succeeded | Ending::Refused => {
+                answers.add(call.to, call.id, self.faults.is_healed());
+            }
             Ending::Failed | Ending::Hung => {
-                return answers.add_silence(call.id, began_after_heal && ending == Ending::Hung);
+                answers.add_silence(call.id, began_after_heal && ending == Ending::Hung);
             }
         }
-        answers.add(call.to, call.id, is_healed);
     }
 
     /// Records that the clients start. That ends the run that only collects declarations.

@@ -49,7 +49,7 @@ mod story;
 
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
-pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
+pub use crate::evidence::recovery::{Asked, LIMIT, Probe, Response, WELL, fingerprint};
 pub use crate::evidence::uncounted::UncountedOutput;
 pub use crate::execution::faults::operator::{Operator, Step};
 pub use crate::execution::findings::invariants::{SDK_FILE, SDK_VARIABLES};

@@ -19,15 +19,18 @@
 //! This file decides how long to wait. `evidence::recovery` judges the observations.
 
 use super::Driver;
+use crate::evidence::Fact;
 use crate::evidence::judge::{Event, Role};
 use crate::evidence::recovery::{
-    Asked, Controls, DRAIN_LIMIT, Health, LIMIT, Response, WELL, Watch, end_of_watch,
+    Asked, Controls, DRAIN_LIMIT, Health, LIMIT, Probe, Response, WELL, Watch, end_of_watch,
     shows_recovery,
 };
 use crate::execution::secrets::SECRETS;
+use crate::execution::state::driven::Probing;
 use crate::execution::state::{SharedRun, State};
 use crate::protocol::Patience;
 use kernel::control;
+use node::NodeId;
 use std::time::Duration;
 use world::EventKind;
 use world::parts::nanos;
@@ -271,27 +274,74 @@ impl RecoveryHandle<'_> {
         state.findings.collector.replier(command, nanos(since)).map(|node| node.0)
     }
 
-    /// Records how an operation is about to end: in the current round, or else in the workload.
+    /// Makes the operations from now until [`end_attempt`](Self::end_attempt) a probe's attempt at
+    /// this server.
+    pub fn begin_attempt(self, probe: &Probe, server: NodeId) {
+        let State { driven, topology, .. } = &mut *self.shared.state();
+        driven.recovery.probing = Some(Probing { probe: probe.clone(), server });
+
+        let members = topology.members(server).into_iter();
+        driven.recovery.observed.lost = members.filter(|node| topology.is_gone(*node)).count();
+    }
+
+    /// Ends a probe's attempt.
+    pub fn end_attempt(self) {
+        self.shared.state().driven.recovery.probing = None;
+    }
+
+    /// Records a probe's attempt with a command that is not in the history. The error completes a
+    /// sentence about the command.
+    pub fn note_attempt(self, probe: &Probe, server: NodeId, result: Result<(), String>) {
+        self.begin_attempt(probe, server);
+        self.note_response(Asked {
+            function: probe.command.clone(),
+            response: if result.is_ok() { Response::Answered } else { Response::ANY_ERROR },
+            failure: result.err().unwrap_or_default(),
+            ..Asked::default()
+        });
+        self.end_attempt();
+        self.shared.state().driven.recovery.ending = None;
+    }
+
+    /// Returns until when a probe should be retried, if the controls are known to do better.
+    pub fn deadline_of(self, probe: &Probe) -> Option<Duration> {
+        let controls = self.controls()?;
+        let recovery = &self.shared.state().driven.recovery;
+        Some(recovery.ready_at + recovery.observed.time_for(probe, &controls)?)
+    }
+
+    /// Records how an operation is about to end: in the current probe or round, or else in the
+    /// workload.
     pub fn note_response(self, mut asked: Asked) {
         let is_exempt = self.shared.options().allow_unchecked.contains(&&*asked.function);
-        if let Some(key) = &mut asked.key {
-            SECRETS.mask(key);
+        for text in [&mut asked.function, &mut asked.failure].into_iter().chain(&mut asked.key) {
+            SECRETS.mask(text);
         }
-        SECRETS.mask(&mut asked.function);
+        if let Some(refusal) = asked.refusal().filter(|_| self.driver.faults().is_calm()) {
+            self.driver.evidence().add_fact(Fact::CalmRefusal(refusal));
+        }
 
-        let recovery = &mut self.shared.state().driven.recovery;
+        let State { driven, topology, .. } = &mut *self.shared.state();
+        let recovery = &mut driven.recovery;
         recovery.ending = Some(asked.clone());
-        if recovery.is_in_round
-            && let Some(round) = recovery.observed.rounds.last_mut()
-        {
-            // With `allow_unchecked = ["cas"]`, no `cas` has to succeed, so none shows an outage.
-            if is_exempt {
-                asked.response = Response::Answered;
-            }
-            round.push(asked);
+
+        let observed = &mut recovery.observed;
+        let round = if let Some(Probing { probe, server }) = recovery.probing.clone() {
+            asked.probe = Some(probe);
+            asked.machine = Some(server.0);
+            asked.failure = format!("on {}, it {}", topology.name(server), asked.failure);
+            &mut observed.probes
+        } else if let Some(round) = observed.rounds.last_mut().filter(|_| recovery.is_in_round) {
+            round
         } else {
-            recovery.observed.workload.push(asked);
+            return observed.workload.push(asked);
+        };
+
+        // With `allow_unchecked = ["cas"]`, no `cas` has to succeed, so none shows an outage.
+        if is_exempt {
+            asked.response = Response::Answered;
         }
+        round.push(asked);
     }
 
     /// Ends the repeats of the final command. `is_accepted` is whether the checker accepts their

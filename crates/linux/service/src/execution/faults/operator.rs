@@ -7,11 +7,11 @@
 //! 4. It starts the member on its initial disk, and waits until that is ready.
 //!
 //! The operator runs on the machine of the test's body, which no fault affects. It gives up on a
-//! change that still fails long after the *heal*, the end of all faults. The bug may be in the
-//! system or in the test's command, so this only makes the search's verdict unknown. The case
-//! continues, to check that clients are still served.
+//! change that still fails five minutes after the *heal*, the end of all faults. The case continues,
+//! and `engine::reruns` then finds out whether the change works without the other faults.
 
 use crate::evidence::Fact;
+use crate::evidence::recovery::LIMIT;
 use crate::execution::findings::panics::block_on;
 use crate::execution::state::membership::Stage;
 use crate::execution::state::topology::Topology;
@@ -26,8 +26,6 @@ use tokio::time::{sleep, timeout};
 use world::EventKind;
 use world::parts::nanos;
 
-/// How long to retry a change after the faults have ended, since a failover may still be under way.
-const PATIENCE: Duration = Duration::from_secs(120);
 /// The delay before retrying, after every server has been tried once. It doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// The longest delay before retrying a change.
@@ -173,7 +171,7 @@ impl SharedRun {
             // A change may fail for as long as there are faults, so the deadline starts after them.
             let is_calm = self.state().faults.is_healed() || self.state().input.is_first_run();
             let now = kernel::now();
-            if is_calm && now >= *deadline.get_or_insert(now + nanos(PATIENCE)) {
+            if is_calm && now >= *deadline.get_or_insert(now + nanos(LIMIT)) {
                 let no_server = || format!("`{}` has no server to ask", kind.name());
                 return Err(last.unwrap_or_else(no_server));
             }

@@ -2,7 +2,7 @@
 //!
 //! A test that watches a node through a static sees only its own copy, and could pass wrongly. One
 //! run cannot always tell that from a cache that each side fills for itself, so a pass is judged
-//! with the whole campaign: see [`evidence::statics`](crate::evidence::statics).
+//! with the whole search: see [`evidence::statics`](crate::evidence::statics).
 
 use crate::evidence::Fact;
 use crate::evidence::statics::{NAME, StaticRole, describe};
@@ -11,13 +11,33 @@ use crate::options::{self, Options};
 use crate::workload::{CLIENT_MARKER, NODE_MARKER};
 use checkers::Verdict;
 use kernel::{CodeMarkers, Sharing, StaticUse, Usage};
+use serde::Deserialize;
 use std::path::Path;
 
 /// The dependencies whose statics exist for a test to read or to set: metrics and failpoints.
 const WATCHED_DEPENDENCIES: [&str; 2] = ["prometheus", "fail"];
 
+/// The parts of a `Cargo.lock` that show which packages are local.
+#[derive(Deserialize)]
+struct Lock {
+    package: Vec<LockedPackage>,
+}
+
+#[derive(Deserialize)]
+struct LockedPackage {
+    name: String,
+    source: Option<String>,
+}
+
 /// Tells the kernel which statics to share in a test whose body these functions run.
-pub(in crate::execution) fn separate(test: &str, package: &Path, body: &[*const ()]) {
+///
+/// # Errors
+/// If the package's lock file cannot be read.
+pub(in crate::execution) fn separate(
+    test: &str,
+    package: &Path,
+    body: &[*const ()],
+) -> Result<(), String> {
     let options = options::current();
     let is_checked = !options.allow_unchecked.contains(&NAME);
     let code = CodeMarkers { body, clients: CLIENT_MARKER, nodes: NODE_MARKER };
@@ -30,21 +50,36 @@ pub(in crate::execution) fn separate(test: &str, package: &Path, body: &[*const 
             explorer::verbosity::enable as *const (),
         ],
         listed: options.shared_statics,
-        crates: &user_crates(test, package),
+        crates: &user_crates(test, package)?,
         code: is_checked.then_some(code),
     });
+    Ok(())
 }
 
 /// Returns the names of the crates whose statics a test may expect to share: its own, the packages
 /// that come from no registry, and the [`WATCHED_DEPENDENCIES`].
-fn user_crates(test: &str, package: &Path) -> Vec<String> {
-    let read = |directory: &Path| std::fs::read_to_string(directory.join("Cargo.lock")).ok();
-    let lock = package.ancestors().find_map(read).unwrap_or_default();
-    let local = lock.split("[[package]]").filter(|entry| !entry.contains("\nsource = "));
-    let names = local.filter_map(|entry| entry.split_once("name = \"")?.1.split('"').next());
+fn user_crates(test: &str, package: &Path) -> Result<Vec<String>, String> {
+    let mut names = Vec::from(WATCHED_DEPENDENCIES.map(str::to_owned));
+    names.extend(test.split("::").next().map(str::to_owned));
 
-    let own = test.split("::").next();
-    names.chain(own).chain(WATCHED_DEPENDENCIES).map(|name| name.replace('-', "_")).collect()
+    // A test program that runs away from its sources has no lock file.
+    let mut locks = package.ancestors().map(|directory| directory.join("Cargo.lock"));
+    if let Some(path) = locks.find(|path| path.exists()) {
+        let unreadable = |why: String| format!("{}: {why}", path.display());
+        let text = std::fs::read_to_string(&path).map_err(|error| unreadable(error.to_string()))?;
+        let lock: Lock = toml::from_str(&text).map_err(|error| unreadable(error.to_string()))?;
+
+        let local = lock.package.into_iter().filter(|package| package.source.is_none());
+        names.extend(local.map(|package| package.name.replace('-', "_")));
+    }
+    Ok(names)
+}
+
+/// Describes a static that only one side has changed, if the test's body may be waiting for one.
+pub(in crate::execution) fn awaited() -> Option<String> {
+    let mut uses = kernel::static_uses().into_iter();
+    let awaited = uses.find(|used| used.is_in_body && used.usage == Usage::OneSide)?;
+    Some(format!("the test has not started its clients in time: {}", describe(&awaited.path)))
 }
 
 /// Records how the run has used the statics that both the test and its nodes can reach. A violation
@@ -69,7 +104,10 @@ pub(in crate::execution) fn check(
         {
             let why = describe(&path);
             if is_in_body {
-                *verdict = Verdict::Unknown(format!("{why} (the failure was `{anomaly}`)"));
+                *verdict = Verdict::Unknown(format!(
+                    "{why}. If they need no common value, set `allow_unchecked = [{NAME:?}]` (the \
+                     failure was `{anomaly}`)"
+                ));
             } else {
                 anomaly.message += &format!("\n  note     {why}");
             }

@@ -5,10 +5,11 @@
 
 use super::clients::OperationCounts;
 use super::contained::Contained;
-use crate::evidence::recovery::{Asked, LateExit, Observed};
+use crate::evidence::recovery::{Asked, LateExit, Observed, Probe};
 use checkers::Anomaly;
 use explorer::Sample;
 use history::requests::Entry;
+use node::NodeId;
 use std::time::Duration;
 
 /// The settings and observations that a `Driver` has recorded in its run.
@@ -74,11 +75,20 @@ pub(in crate::execution) struct Recovery {
     /// When the latest round began.
     pub(in crate::execution) round_began: Duration,
     pub(in crate::execution) is_in_round: bool,
+    /// The probe to which the operations in progress belong.
+    pub(in crate::execution) probing: Option<Probing>,
     /// During a watch: the number of exits over which a machine's minimum restart delay doubles
     /// four times. A smaller number backs off faster. The growth stops at 128 times the base delay.
     pub(in crate::execution) throttle: Option<u32>,
     /// Once added requests have begun: the counts of operations before them, for the report.
     pub(in crate::execution) counted: Option<OperationCounts>,
+}
+
+/// A probe's attempt at one server.
+#[derive(Clone)]
+pub(in crate::execution) struct Probing {
+    pub(in crate::execution) probe: Probe,
+    pub(in crate::execution) server: NodeId,
 }
 
 impl Recovery {

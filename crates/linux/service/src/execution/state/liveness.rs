@@ -1,6 +1,6 @@
 //! Tracks which servers have answered a Rust test's clients, for the checks at the end of a case.
 
-use crate::evidence::liveness::Liveness;
+use crate::evidence::liveness::{FailedCall, Liveness};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +11,30 @@ pub(in crate::execution) struct Answers {
     pub(in crate::execution) last: BTreeMap<NodeId, u32>,
     /// The servers that have answered since the heal, and since the last unanswered call.
     pub(in crate::execution) confirmed: BTreeSet<NodeId>,
-    /// The servers at which a call has ever succeeded.
-    pub(in crate::execution) proven: BTreeSet<NodeId>,
-    /// The servers at which a call has succeeded since the heal, and since the last error.
-    pub(in crate::execution) working: BTreeSet<NodeId>,
+    /// The calls that have succeeded, in the order of their ends.
+    pub(in crate::execution) successes: Vec<SucceededCall>,
     /// The ids of the calls that began after the heal and hung, and whose retries have all hung
     /// too.
     pub(in crate::execution) hung: BTreeSet<u32>,
-    /// How many requests of the final checks' current round have not ended.
-    pub(in crate::execution) open_probes: usize,
+    /// The requests of the final checks that have ended.
+    pub(in crate::execution) probes: Vec<EndedProbe>,
     /// The results of the final checks.
     pub(in crate::execution) found: Liveness,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::execution) struct SucceededCall {
+    pub(in crate::execution) id: u32,
+    pub(in crate::execution) began_after_heal: bool,
+    /// The number of calls that had failed by its end.
+    pub(in crate::execution) earlier_failures: usize,
+}
+
+pub(in crate::execution) struct EndedProbe {
+    pub(in crate::execution) id: u32,
+    pub(in crate::execution) server: NodeId,
+    /// The fingerprint of its error, and its text.
+    pub(in crate::execution) error: Option<(u64, String)>,
 }
 
 impl Answers {
@@ -33,21 +46,18 @@ impl Answers {
         }
     }
 
-    /// Records that a call to a server has succeeded.
-    pub(in crate::execution) fn add_success(&mut self, server: NodeId, is_healed: bool) {
-        self.proven.insert(server);
-        self.working.extend(is_healed.then_some(server));
-    }
-
-    /// Records that a call's reply was an error. As with a silence, any server may be the cause.
-    pub(in crate::execution) fn add_error(&mut self, call: u32) {
-        self.working.clear();
-        self.found.errors.push(call);
-    }
-
-    /// Returns the servers that have yet to show that they still do more than send errors.
-    pub(in crate::execution) fn doubtful(&self) -> Vec<NodeId> {
-        self.proven.difference(&self.working).copied().collect()
+    /// Records that a call has succeeded, or else the fingerprint of its error.
+    pub(in crate::execution) fn add_result(
+        &mut self,
+        id: u32,
+        error: Option<u64>,
+        began_after_heal: bool,
+    ) {
+        let earlier_failures = self.found.failures.len();
+        match error {
+            Some(error) => self.found.failures.push(FailedCall { id, error }),
+            None => self.successes.push(SucceededCall { id, began_after_heal, earlier_failures }),
+        }
     }
 
     /// Records that a call has gone unanswered. Any server may be the cause, because the test's

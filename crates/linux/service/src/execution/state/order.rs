@@ -5,6 +5,7 @@
 //! which the two differ, so a run reads its job as late as it can. The run is *pending* while it
 //! knows only the start that its case shares with others, and *bound* once it has the whole case.
 
+use crate::evidence::liveness::Excused;
 use crate::job::Job;
 use crate::options::ClientKind;
 use crate::protocol::{Attempt, Patience, Snapshots};
@@ -81,6 +82,7 @@ struct Told {
     omitted: Option<Faults>,
     patience: Option<Patience>,
     error_shapes: Option<Vec<u64>>,
+    excused: Option<Excused>,
     has_late_clients: Option<bool>,
 }
 
@@ -146,6 +148,17 @@ impl Binding {
         self.told.error_shapes.insert(shapes).clone()
     }
 
+    /// Returns [`Attempt::excused`].
+    pub(in crate::execution) fn excused(&mut self) -> Excused {
+        let excused = self.attempt().excused;
+        self.told.excused.insert(excused).clone()
+    }
+
+    /// Returns [`Attempt::restartable`], which is the same for all orders that ask for it.
+    pub(in crate::execution) fn restartable(&self) -> Vec<String> {
+        self.attempt().restartable
+    }
+
     /// Returns [`Attempt::has_late_clients`].
     pub(in crate::execution) fn has_late_clients(&mut self) -> bool {
         let is_late = self.attempt().has_late_clients;
@@ -168,7 +181,9 @@ impl Binding {
             omitted,
             patience,
             error_shapes,
+            excused,
             has_late_clients,
+            restartable: _,
             serial: _,
             only_starts: _,
         } = &order.job.attempt;
@@ -178,6 +193,7 @@ impl Binding {
             && told.omitted.is_none_or(|told| told == *omitted)
             && told.patience.as_ref().is_none_or(|told| told == patience)
             && told.error_shapes.as_ref().is_none_or(|told| told == error_shapes)
+            && told.excused.as_ref().is_none_or(|told| told == excused)
             && told.has_late_clients.is_none_or(|told| told == *has_late_clients)
             && told
                 .scene

@@ -246,11 +246,12 @@ impl Requester<'_> {
 
         let answer = self.read_patiently(&journey.rewritten(read.step, *position, values)).await;
         if self.has_expired(read, &answer) {
-            self.run.driver.evidence().add_fact(Fact::Warning(format!(
+            let text = format!(
                 "`{}` is refused minutes after a fault, even after a new login, so it cannot show \
                  late damage: let its session last for ten minutes",
                 read.name
-            )));
+            );
+            self.run.driver.evidence().add_fact(Fact::doubtful(&read.name, &text));
         }
         answer
     }

@@ -57,7 +57,7 @@ impl Dialect {
         let is_readable = sql::has_sent_commit(&ended.sent);
         let dialect = Self { missing, remarks: ended.remarks().words, is_readable };
         if !is_readable {
-            run.driver.evidence().add_fact(Fact::Warning(UNREADABLE.to_owned()));
+            run.driver.evidence().add_fact(Fact::doubtful("outputs", UNREADABLE));
         }
 
         let expected = Vec::from(VALUES.map(|value| value as i64));
