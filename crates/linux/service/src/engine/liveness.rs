@@ -138,7 +138,7 @@ impl Controls<'_> {
             return false;
         }
         match self.is_down.then(|| self.exhaustion()) {
-            None | Some(Exhaustion::Durable) => {}
+            None | Some(Exhaustion::Normal) => {}
             Some(Exhaustion::Leak) => {
                 suspicion.anomaly.message += LEAK_NOTE;
                 return false;
@@ -191,7 +191,7 @@ impl Controls<'_> {
             for failure in &control.liveness.failures {
                 let call = &case.calls[failure.id as usize];
                 if shape(&self.show(&call.op)) == kind {
-                    failing.insert(call.to);
+                    failing.insert(failure.server);
                     unexplained.remove(&failure.error);
                     let refusal = Refusal { function: kind.clone(), error: failure.error };
                     self.add(Fact::CalmRefusal(refusal));

@@ -8,7 +8,7 @@
 
 use super::rules::{Campaign, Reason};
 use super::statics::{self, StaticRole};
-use super::{Count, Evidence, Fact, recovery};
+use super::{Count, Evidence, Fact, recovery, strays};
 use explorer::story::plural;
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +74,7 @@ impl Fact {
                      that it works without them: {last}"
                 ),
             ),
+            UnreachedFile(path) => (path.as_str(), Never, strays::describe_unreached(path)),
             Static { path, role: StaticRole::Divergent } => {
                 (statics::NAME, Never, statics::describe(path))
             }

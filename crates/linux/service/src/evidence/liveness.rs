@@ -74,7 +74,8 @@ pub(crate) struct Liveness {
     pub(crate) has_silence: bool,
     /// The ids of the calls that have gone unanswered.
     pub(crate) silent: Vec<u32>,
-    /// The calls that have not succeeded, with or without a reply.
+    /// The calls that have not succeeded, with or without a reply. A control adds those that fail
+    /// when they are repeated after its body has ended.
     pub(crate) failures: Vec<FailedCall>,
     /// The checks that have failed, the most basic first.
     pub(crate) suspicions: Vec<Suspicion>,
@@ -87,6 +88,7 @@ pub(crate) struct Liveness {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct FailedCall {
     pub(crate) id: u32,
+    pub(crate) server: NodeId,
     /// The result of [`error_of`], or [`SILENCE`].
     pub(crate) error: u64,
 }
@@ -97,8 +99,8 @@ pub(crate) enum Exhaustion {
     /// It keeps working.
     #[default]
     None,
-    /// It stops even across a restart, so its data is the cause, as when its stock has run out.
-    Durable,
+    /// It stops with the test's body, or stays so across a restart, as when its stock has run out.
+    Normal,
     /// A restart cures it, so it has leaked something.
     Leak,
     /// It stops, and the test lets no fault restart it.

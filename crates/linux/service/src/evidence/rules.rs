@@ -97,7 +97,6 @@ impl Campaign<'_> {
         reasons.extend(self.nothing_checked());
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
-        reasons.extend(self.unreached_file());
         reasons.extend(self.unchecked_faults());
         reasons.extend(self.uncanceled_sagas().map(Reason::from));
         reasons.extend(self.missed_faults().into_iter().map(Reason::from));

@@ -3,24 +3,16 @@
 //! The kernel lets faults reach the files that only one machine writes, except its notes in `/tmp`.
 //! A test exempts further paths by listing them in `allow_unchecked`.
 
-use super::rules::{Campaign, Reason};
-use super::{Count, Fact};
 use checkers::Verdict;
 use std::path::Path;
 
-impl Campaign<'_> {
-    /// Returns a reason if a machine has relied on a file whose unsynced changes a fault could not
-    /// take. For example, two replicas append to one log in `/tmp`, and read it when they start.
-    pub(super) fn unreached_file(&self) -> Option<Reason> {
-        self.totals.facts.iter().find_map(|(fact, Count { seed, .. })| {
-            let Fact::UnreachedFile(path) = fact else { return None };
-            let text = format!(
-                "a machine used {path:?} after a fault that could have damaged it, but faults do \
-                 not reach that shared file. Keep the data on the machine's own disk, or sync it"
-            );
-            self.unless_intended(path, *seed, text)
-        })
-    }
+/// Describes a file that a machine has relied on, and whose unsynced changes a fault could not
+/// take. For example, two replicas append to one log in `/tmp`, and read it when they start.
+pub(super) fn describe_unreached(path: &str) -> String {
+    format!(
+        "a machine used {path:?} after a fault that could have damaged it, but faults do not reach \
+         that shared file. Keep the data on the machine's own disk, or sync it"
+    )
 }
 
 /// Returns the verdict of a case that has failed after a machine has read a file in `/tmp` which

@@ -77,6 +77,7 @@ impl SharedRun {
             // the body has ended.
             self.state().clients.answers.confirmed.clear();
             self.check_answers(BRIEF).await;
+            self.repeat_kinds().await;
         } else {
             let suspicions = self.find_suspicions(is_patient).await;
             self.state().clients.answers.found.suspicions = suspicions;

@@ -133,7 +133,7 @@ async fn leaks_a_permit(address: SocketAddr) -> io::Result<()> {
 // hyper closes a connection that its client has left, so there only this check can fail.
 trial!(a_healthy_operation_hides_no_hung_one, {allow_unchecked: &["abandoned"]},
     |trial| unchecked(trial, leaks_a_permit, &["work", "health"]),
-    ["the service answers some operations, but for 300 s at the end of the case not \"work\""]);
+    ["VIOLATED   no recovery", "300 s at the end of the case", "\"work\""]);
 
 /// No operation waits by itself, but `pass` does between `close` and `open`.
 async fn gate(address: SocketAddr) -> io::Result<()> {

@@ -205,7 +205,7 @@ impl SharedRun {
 
             let ending = Ending::of(&result, start);
             let error = ending.error(&workload, &call, &result);
-            self.state().clients.answers.add_result(call.id, error, began_after_heal);
+            self.state().clients.answers.add_result(&call, error, began_after_heal);
             self.state().note_ending(&call, ending, began_after_heal);
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);

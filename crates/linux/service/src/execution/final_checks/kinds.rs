@@ -5,7 +5,9 @@
 //! a kind, and so may a server whose data does not allow it: `engine::liveness` excuses both.
 
 use super::{BRIEF, Checks};
-use crate::evidence::liveness::{Excuse, Exhaustion, FinalCheck, SILENCE, Suspicion, shape};
+use crate::evidence::liveness::{
+    Excuse, Exhaustion, FailedCall, FinalCheck, SILENCE, Suspicion, shape,
+};
 use crate::evidence::recovery::{LIMIT, WELL};
 use crate::execution::state::{SharedRun, State};
 use crate::workload::MachineAction;
@@ -33,11 +35,15 @@ struct Kind {
     /// The servers at which it has not succeeded since the heal, or since its last failure. Each has
     /// the latest error of the check, unless the server has given no answer.
     failing: BTreeMap<NodeId, Option<String>>,
-    /// The fingerprints of the errors that the check has got from all servers alike.
+    /// The fingerprints of the check's latest errors, from any server.
     errors: BTreeSet<u64>,
 }
 
 impl Kind {
+    fn doubt_all(&mut self) {
+        self.failing = self.servers.iter().map(|server| (*server, None)).collect();
+    }
+
     fn works(&self) -> bool {
         self.failing.len() < self.servers.len()
     }
@@ -76,10 +82,28 @@ impl SharedRun {
         kinds.iter().map(|kind| Checks::of(state).describe_failures(kind)).collect()
     }
 
+    /// Records which kinds fail in a control once its body has ended. A server may need one of the
+    /// body's variables.
+    pub(super) async fn repeat_kinds(&self) {
+        let kinds = Checks::of(&self.state()).kinds();
+        for mut kind in kinds {
+            kind.doubt_all();
+            let Call { id, op, .. } = kind.call.clone();
+            self.attempt(&mut kind, &op, FIRST_WAIT).await;
+
+            let failures = &mut self.state().clients.answers.found.failures;
+            for server in kind.failing.into_keys() {
+                failures.extend(kind.errors.iter().map(|&error| FailedCall { id, server, error }));
+            }
+        }
+    }
+
     /// Finds out in a control whether the service has stopped working, and whether a restart helps.
     pub(super) async fn find_exhaustion(&self) -> Exhaustion {
         if self.works_within(LIMIT).await {
             return Exhaustion::None;
+        } else if self.state().clients.answers.found.failures.is_empty() {
+            return Exhaustion::Normal;
         }
 
         let restartable = self.state().binding.restartable();
@@ -94,7 +118,7 @@ impl SharedRun {
         for node in nodes {
             self.act_on_machine(node, MachineAction::Restart);
         }
-        if self.works_within(WELL).await { Exhaustion::Leak } else { Exhaustion::Durable }
+        if self.works_within(WELL).await { Exhaustion::Leak } else { Exhaustion::Normal }
     }
 
     /// Returns whether any kind succeeds at any server within this time, or none ever has.
@@ -104,7 +128,7 @@ impl SharedRun {
         let end = kernel::now() + nanos(time);
 
         for mut kind in kinds {
-            kind.failing = kind.servers.iter().map(|server| (*server, None)).collect();
+            kind.doubt_all();
             let all_but_one = kind.servers.len() - 1;
             let is_patient = true;
             self.try_kind(&mut kind, is_patient, all_but_one, end).await;

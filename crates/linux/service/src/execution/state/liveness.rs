@@ -1,8 +1,10 @@
 //! Tracks which servers have answered a Rust test's clients, for the checks at the end of a case.
 
 use crate::evidence::liveness::{FailedCall, Liveness};
+use explorer::Data;
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
+use world::Call;
 
 /// The answered and unanswered calls of a run.
 #[derive(Default)]
@@ -49,13 +51,13 @@ impl Answers {
     /// Records that a call has succeeded, or else the fingerprint of its error.
     pub(in crate::execution) fn add_result(
         &mut self,
-        id: u32,
+        &Call { id, to: server, .. }: &Call<Data>,
         error: Option<u64>,
         began_after_heal: bool,
     ) {
         let earlier_failures = self.found.failures.len();
         match error {
-            Some(error) => self.found.failures.push(FailedCall { id, error }),
+            Some(error) => self.found.failures.push(FailedCall { id, server, error }),
             None => self.successes.push(SucceededCall { id, began_after_heal, earlier_failures }),
         }
     }
