@@ -18,6 +18,7 @@ save("started", "")
 damage = BUG if is_restart else None
 copy: list[str] = []
 last_read = 0.0
+compacted = ""
 
 
 def pull() -> None:
@@ -62,11 +63,22 @@ def add(number: str) -> str:
     return "ok"
 
 
+def compact() -> str:
+    global compacted
+    numbers = read()
+    if numbers == compacted:
+        return "nothing to compact"
+    compacted = numbers
+    return "ok"
+
+
 def answer(verb: str, argument: str = "") -> str:
     if verb == "add":
         return add(argument)
     if verb == "read":
         return read()
+    if verb == "compact" and damage != "breaks compact":
+        return compact()
     return "broken" if damage == f"breaks {verb}" else "ok"
 
 

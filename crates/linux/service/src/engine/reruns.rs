@@ -184,14 +184,15 @@ impl Processes {
             Verdict::Holds => {}
         }
 
-        let who = if has_final { "final" } else { "a client" };
+        // A cluster's client has no repeats: its rounds are in the history.
+        let is_repeated = has_final && ran.observed.has_added_requests;
+        let who = if is_repeated { "final" } else { "a client" };
         ran.outcome.verdict = ran.observed.verdict(controls, who);
         let was_healthy = first.observed.health(controls) == Health::Healthy;
         let is_healthy = ran.observed.health(controls) == Health::Healthy;
         let has_recovered_late = is_healthy && !was_healthy && ran.outcome.verdict.holds();
 
         // Only a final command that has succeeded in a repeat needs a second look.
-        let is_repeated = has_final && ran.observed.rounds.len() > 1;
         if !is_repeated || !has_recovered_late {
             return ran;
         }

@@ -29,7 +29,9 @@ impl Campaign<'_> {
     /// has never succeeded.
     fn admin_line(&self, name: &str) -> Option<String> {
         match self.totals.operations.get(name) {
-            None => Some(format!("  not exercised   the command {name:?}: no case ran it")),
+            None => Some(format!(
+                "  not exercised   the command {name:?}: no case ran it amid the faults"
+            )),
             Some((_, 0, _)) => None,
             Some((runs, successes, _)) => {
                 Some(format!("  admin    {name:?} succeeded in {successes} of {runs} attempts"))

@@ -228,6 +228,14 @@ impl Controls {
         Health::Undecided
     }
 
+    /// Returns whether a command has failed only because it needs an update since its last success.
+    /// That counts as an answer.
+    fn is_used_up(&self, asked: &Asked) -> bool {
+        let mut refusals = self.both().into_iter().flat_map(|control| &control.refused_repeats);
+        asked.probe.as_ref().is_some_and(|probe| probe.is_before_update)
+            && refusals.any(|own| own.function == asked.function && own.response == asked.response)
+    }
+
     /// Returns whether the machine's group keeps exiting with the same status without faults, as a
     /// worker does that is restarted after each batch.
     fn excuse(&self, exit: &LateExit) -> bool {
@@ -278,13 +286,20 @@ impl Observed {
                 if asked.is_answered()
                     || judged_functions.contains(&asked.function)
                     || self.is_superseded(asked, round)
+                    || controls.is_used_up(asked)
                 {
                     continue;
                 }
 
                 let mut score = Score::of(self.answers_to(asked).chain([asked]));
-                // A machine that may stay down need not answer, as long as another does.
+                let is_used_up =
+                    |other: &&Asked| other.is_same_operation(asked) && controls.is_used_up(other);
+                let used_up = round.iter().filter(is_used_up).map(|other| other.machine);
+                let answering = self.answers_to(asked).map(|answer| answer.machine);
+                score.answering_machines = BTreeSet::from_iter(answering.chain(used_up)).len();
                 if score.answering_machines > 0 {
+                    score.best = Rank::Answered;
+                    // A machine that may stay down need not answer, as long as another does.
                     score.answering_machines += self.lost;
                 }
                 let health = match controls.assess(asked, score) {
@@ -307,6 +322,13 @@ impl Observed {
         // command takes items from a queue until that fails.
         if self.answers_to(asked).any(|answer| answer.machine == asked.machine) {
             return true;
+        }
+
+        // A probe judges each server by its latest failure.
+        if asked.probe.is_some() {
+            let is_retry =
+                |other: &&Asked| other.is_same_operation(asked) && other.machine == asked.machine;
+            return round.iter().rfind(is_retry).is_some_and(|last| !std::ptr::eq(last, asked));
         }
 
         // Only the round's best failure is judged. Example: a timeout, then "not found" on a retry.

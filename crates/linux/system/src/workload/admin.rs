@@ -3,11 +3,13 @@
 //! They change no data, so they stay out of the history, and only their exit statuses count.
 
 use super::Run;
+use super::replies::REPLY;
 use super::uncounted::{NO_VALUE, Uncounted};
 use node::NodeId;
 use service::Failure;
 use service::driver::{
-    ADMIN_TIMEOUT, ChangeKind, Driver, Event, Operation, Operator, Probe, Role, Step, Turn,
+    ADMIN_TIMEOUT, ChangeKind, Driver, Event, Operation, Operator, Probe, Response, Role, Step,
+    Turn, fingerprint,
 };
 use std::process::Command;
 
@@ -24,6 +26,13 @@ impl Drop for Open<'_> {
             self.driver.calls().end(operation, self.result.clone());
         }
     }
+}
+
+/// Returns what identifies a command's failure: its words, and the status of its reply.
+fn response_to(failure: &str) -> Response {
+    let status = failure.split_once(REPLY).and_then(|(_, reply)| reply.split(' ').next());
+    let is_kept = |word: &str| Some(word) == status || !word.contains(char::is_numeric);
+    Response::Error(fingerprint(failure, is_kept))
 }
 
 impl Run<'_> {
@@ -60,22 +69,28 @@ impl Run<'_> {
         };
     }
 
-    /// Runs a probe's `admin` command on a server. The error completes a sentence about it.
-    pub(super) async fn probe_admin(&self, probe: &Probe, server: NodeId) -> Result<(), String> {
+    /// Runs a probe's `admin` command on a server, and returns whether it has worked.
+    pub(super) async fn probe_admin(&self, probe: &Probe, server: NodeId) -> bool {
+        let recovery = self.driver.recovery();
         let name = probe.command.as_str();
         let command = self.command_at(&self.workload.admin[name], server);
-        let mut result = self.exit_status(name, None, &command).await;
+        let failure = self.exit_status(name, None, &command).await.err().map(|why| why.text);
+
+        let outcome = failure.as_deref().unwrap_or("succeeds");
+        self.driver.story().note(server, &format!("`{name}` {outcome}"));
+        let response = failure.as_deref().map_or(Response::Answered, response_to);
+        recovery.note_attempt(probe, server, response, failure.as_deref().unwrap_or_default());
 
         // A compaction may work only once after each update, and a case's clients may have used
-        // that up. So a control counts only a command that also works a second time.
-        if result.is_ok() && probe.is_before_update && self.driver.recovery().is_control() {
-            result = self.exit_status(name, None, &command).await;
+        // that up. So a control learns how the command fails when it is repeated.
+        if failure.is_none()
+            && probe.is_before_update
+            && recovery.is_control()
+            && let Err(why) = self.exit_status(name, None, &command).await
+        {
+            recovery.note_refused_repeat(name, response_to(&why.text));
         }
-
-        let result = result.map_err(|why| why.text);
-        let outcome = result.as_ref().err().map_or("succeeds", String::as_str);
-        self.driver.story().note(server, &format!("`{name}` {outcome}"));
-        result
+        failure.is_none()
     }
 
     async fn exit_status(

@@ -15,7 +15,7 @@ use crate::config::file::Script;
 use explorer::Verdict;
 use explorer::output::one_line;
 use node::NodeId;
-use service::driver::{ADMIN_TIMEOUT, Fact, LIMIT, Probe, masked};
+use service::driver::{ADMIN_TIMEOUT, Fact, LIMIT, Probe, Response, masked};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -80,8 +80,9 @@ impl Digests {
                 Ok(ended) => Err(ended.printed()),
                 Err(why) => Err(why.text),
             };
-            let outcome = answer.as_ref().map(|_| ()).map_err(String::clone);
-            run.driver.recovery().note_attempt(probe, server, outcome);
+            let response = if answer.is_ok() { Response::Answered } else { Response::ANY_ERROR };
+            let failure = answer.as_ref().err().map_or("", String::as_str);
+            run.driver.recovery().note_attempt(probe, server, response, failure);
 
             match answer {
                 Ok(text) => self.answers.insert(server, String::from_utf8_lossy(&text).into()),
@@ -147,6 +148,10 @@ impl Run<'_> {
     /// counter would fail every case.
     pub(super) async fn rehearse_digests(&self) -> Result<(), String> {
         let Some(script) = &self.workload.digest else { return Ok(()) };
+        // After a script's faults, a difference may be the system's bug, which the cases report.
+        if !self.driver.faults().is_calm() {
+            return Ok(());
+        }
         sleep(self.workload.recovery_time.map_or(Duration::ZERO, |time| time.0)).await;
 
         let probe = Probe::after_update("digest");

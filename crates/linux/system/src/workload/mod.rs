@@ -80,6 +80,8 @@ pub(crate) struct Run<'a> {
     history: RefCell<History>,
     /// A number that no line of the plan has had.
     fresh_line: Cell<u32>,
+    /// The number of operations that have ended.
+    responses: Cell<u32>,
     /// The sampled outputs of `write`, `add` and `read`, if those replace the client program.
     samples: OnceCell<Samples>,
     /// How the SQL client words its results, if the test has transactions.
@@ -125,6 +127,7 @@ pub(crate) async fn run(
         entrypoint,
         history: RefCell::default(),
         fresh_line: Cell::new((workload.clients() * workload.operations(file)).into()),
+        responses: Cell::new(0),
         samples: OnceCell::new(),
         tally: RefCell::default(),
         dialect: OnceCell::new(),
@@ -251,7 +254,11 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
     let prober = workload.servers.as_ref().map(|_| Prober::new(run));
 
     let mut digests = Verdict::Holds;
+    let mut before_final = None;
     if let Some(last) = &workload.r#final {
+        if let Some(prober) = &prober {
+            before_final = Some(prober.probe_before_update().await);
+        }
         run_final(run, last.get_ref(), operations).await;
     } else if let Some(prober) = &prober {
         digests = prober.probe_all(operations).await;
@@ -271,8 +278,8 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
         return verdict;
     }
 
-    if let Some(prober) = prober.filter(|_| workload.r#final.is_some()) {
-        digests = prober.probe_after_final().await;
+    if let Some((prober, before)) = prober.zip(before_final) {
+        digests = prober.probe_after_update(before).await;
     }
     if !digests.holds() && !is_control {
         return digests;

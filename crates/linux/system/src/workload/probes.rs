@@ -3,8 +3,8 @@
 //! Such a step is a *probe*. An update could repair what a fault has damaged, so the order is:
 //!
 //! 1. `read`, `digest` and each `admin` command.
-//! 2. An update.
-//! 3. `read` and `digest` again, and each `admin` command that has not worked yet.
+//! 2. An update, or the test's own `final` command in place of all reads and updates.
+//! 3. `read` and `digest` again, and each `admin` command that has failed on some server.
 //!
 //! A server *fails* a probe if it gives no answer. This module only records that: the check of
 //! recovery compares it with runs without faults, in which a follower may fail too. A server *lags*
@@ -14,11 +14,12 @@
 use super::Run;
 use super::digests::Digests;
 use super::plan::Line;
+use super::recovery::FRESH_LINES;
 use super::turns::Order;
 use explorer::Verdict;
 use node::NodeId;
 use service::driver::{Assignment, CallRole, Fact, LIMIT, Probe, Role};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -57,6 +58,13 @@ impl Retries {
     pub(super) const ONCE: Self = Self { for_any: FIRST_PAUSE, for_others: FIRST_PAUSE };
 }
 
+/// The results of the probes that precede the update.
+pub(super) struct BeforeUpdate<'a> {
+    digests: Verdict,
+    /// The `admin` commands to run again.
+    repeated: Vec<&'a str>,
+}
+
 /// The probes of one run.
 pub(super) struct Prober<'a> {
     pub(super) run: &'a Run<'a>,
@@ -91,40 +99,89 @@ impl<'a> Prober<'a> {
         let failover_end = driver.now() + FAILOVER_TIME;
 
         let retries = Retries { for_any: FAILOVER_TIME, for_others: CATCH_UP_TIME };
-        if !self.read(client, Probe::before_update("read"), retries).await {
+        let reader = self.read(client, Probe::before_update("read"), retries).await;
+        // That is a violation, which an update might hide. A control has no verdict.
+        if !self.run.final_reads.borrow().lagging().is_empty() && !driver.recovery().is_control() {
             return Verdict::Holds;
         }
-        let before = self.compare_digests(Probe::before_update("digest")).await;
-        let idle = self.administer(self.admin_names(), Probe::before_update).await;
+        let before = self.probe_before_update().await;
 
         // The first read has waited for the same failover.
         let for_any = failover_end.saturating_sub(driver.now()).max(CATCH_UP_TIME);
-        let has_updated = self.update(client, Retries { for_any, ..Retries::ONCE }).await;
+        let writer = self.update(client, Retries { for_any, ..Retries::ONCE }).await;
+        if let Some((writer, reader)) = writer.zip(reader).filter(|_| !workload.has_commands()) {
+            self.try_functions(client, writer, reader).await;
+        }
         let recovery_time = workload.recovery_time.map(|time| time.0);
         driver.requests().settle(recovery_time.unwrap_or(REPLICATION_TIME)).await;
 
         self.read(client, Probe::after_update("read"), Retries::ONCE).await;
-        self.administer(idle, Probe::after_update).await;
-        if !has_updated {
-            // A cluster that takes no updates need not agree. The check of recovery judges that.
-            return Verdict::Holds;
+        // A cluster that takes no updates need not agree. The check of recovery judges that.
+        if writer.is_some() { self.probe_after_update(before).await } else { Verdict::Holds }
+    }
+
+    /// Makes the first probes of `digest` and of the `admin` commands.
+    pub(super) async fn probe_before_update(&self) -> BeforeUpdate<'a> {
+        let digests = self.compare_digests(Probe::before_update("digest")).await;
+
+        let mut repeated = Vec::new();
+        for name in self.run.workload.admin.keys().map(|name| name.get_ref().as_str()) {
+            let works_everywhere = self.administer(Probe::before_update(name)).await;
+            if !works_everywhere || self.run.driver.recovery().is_control() {
+                repeated.push(name);
+            }
         }
-        if before.holds() {
-            self.compare_digests(Probe::after_update("digest")).await
-        } else {
-            before
+        BeforeUpdate { digests, repeated }
+    }
+
+    /// Makes their second probes, and returns the verdict on all digests.
+    pub(super) async fn probe_after_update(&self, before: BeforeUpdate<'_>) -> Verdict {
+        if !before.digests.holds() && !self.run.driver.recovery().is_control() {
+            return before.digests;
+        }
+
+        let digests = self.compare_digests(Probe::after_update("digest")).await;
+        for name in before.repeated {
+            self.administer(Probe::after_update(name)).await;
+        }
+        digests
+    }
+
+    /// Has a client program make several operations of each role, in rounds for the check of
+    /// recovery. The program chooses each line's function, and a working `write` must not hide a
+    /// broken `cas`.
+    async fn try_functions(&self, client: &mpsc::Sender<Order>, writer: NodeId, reader: NodeId) {
+        let driver = self.run.driver;
+        let mut targets = [(CallRole::Update, writer), (CallRole::Read, reader)];
+
+        while let Some(pause) = driver.recovery().next_round() {
+            driver.requests().settle(pause).await;
+            let round = async {
+                for (role, server) in &mut targets {
+                    let mut has_succeeded = false;
+                    for _ in 0..FRESH_LINES {
+                        has_succeeded |= self.call(client, *role, *server).await == Some(true);
+                    }
+                    // Another server may have become the leader.
+                    if !has_succeeded {
+                        let mut later =
+                            self.servers.iter().cycle().skip_while(|own| *own != server);
+                        *server = *later.nth(1).expect("the server is in the cycle");
+                    }
+                }
+                true
+            };
+            driver.recovery().round(Role::Final, round).await;
         }
     }
 
-    /// Makes the probes that a `final` command does not replace. Returns the verdict on the digests.
-    pub(super) async fn probe_after_final(&self) -> Verdict {
-        let verdict = self.compare_digests(Probe::after_update("digest")).await;
-        self.administer(self.admin_names(), Probe::after_update).await;
-        verdict
-    }
-
-    /// Reads from each server. Returns `false` if one has kept lagging, which is a violation.
-    async fn read(&self, client: &mpsc::Sender<Order>, probe: Probe, retries: Retries) -> bool {
+    /// Reads from each server. Returns one that has answered.
+    async fn read(
+        &self,
+        client: &mpsc::Sender<Order>,
+        probe: Probe,
+        retries: Retries,
+    ) -> Option<NodeId> {
         let run = self.run;
         run.final_reads.take();
 
@@ -132,7 +189,7 @@ impl<'a> Prober<'a> {
             let mut queue = VecDeque::from(servers.to_vec());
             let mut failing = Vec::new();
             while let Some(server) = queue.pop_front() {
-                if !self.call(client, &probe, CallRole::Read, server).await? {
+                if !self.attempt(client, &probe, CallRole::Read, server).await? {
                     failing.push(server);
                     continue;
                 }
@@ -145,25 +202,36 @@ impl<'a> Prober<'a> {
             }
             Some(Pending { failing, lagging: run.final_reads.borrow().lagging() })
         };
-        self.repeat(&probe, retries, round).await;
-
-        // A control has no verdict, and must show what the later probes do.
-        run.final_reads.borrow().lagging().is_empty() || run.driver.recovery().is_control()
+        self.repeat(&probe, retries, round).await.first().copied()
     }
 
-    /// Sends an update to each server. Returns whether any has taken one.
-    async fn update(&self, client: &mpsc::Sender<Order>, retries: Retries) -> bool {
+    /// Sends an update to each server. Returns one that has taken it.
+    async fn update(&self, client: &mpsc::Sender<Order>, retries: Retries) -> Option<NodeId> {
         let probe = Probe::after_update("update");
         let round = async |servers: &[NodeId]| {
             let mut pending = Pending::default();
             for &server in servers {
-                if !self.call(client, &probe, CallRole::Update, server).await? {
+                if !self.attempt(client, &probe, CallRole::Update, server).await? {
                     pending.failing.push(server);
                 }
             }
             Some(pending)
         };
-        self.repeat(&probe, retries, round).await
+        self.repeat(&probe, retries, round).await.first().copied()
+    }
+
+    /// Like [`call`](Self::call), as an attempt of a probe.
+    async fn attempt(
+        &self,
+        client: &mpsc::Sender<Order>,
+        probe: &Probe,
+        role: CallRole,
+        server: NodeId,
+    ) -> Option<bool> {
+        self.run.driver.recovery().begin_attempt(probe, server);
+        let has_succeeded = self.call(client, role, server).await;
+        self.run.driver.recovery().end_attempt();
+        has_succeeded
     }
 
     /// Has the client make one operation. Returns whether that has succeeded, or `None` if the
@@ -171,7 +239,6 @@ impl<'a> Prober<'a> {
     async fn call(
         &self,
         client: &mpsc::Sender<Order>,
-        probe: &Probe,
         role: CallRole,
         server: NodeId,
     ) -> Option<bool> {
@@ -179,47 +246,32 @@ impl<'a> Prober<'a> {
         let number = run.fresh_line.replace(run.fresh_line.get() + 1);
         let line = Line { number, assignment: Some(Assignment { role, server }) };
         let entries = run.history.borrow().entries.len();
+        let responses = run.responses.get();
 
         let (done, has_ended) = oneshot::channel();
-        run.driver.recovery().begin_attempt(probe, server);
         let is_done = client.send(Order { line, done }).await.is_ok() && has_ended.await.is_ok();
-        run.driver.recovery().end_attempt();
 
-        // The latest entry says nothing about this server if the client has skipped the line.
-        if !is_done || run.history.borrow().entries.len() == entries {
+        if !is_done || run.responses.get() == responses {
             run.driver.evidence().add_fact(Fact::SkippedProbe);
-            return is_done.then_some(false);
         }
-        Some(run.history.borrow().ends_with_success())
+
+        // An operation that is marked as `admin` leaves no entry.
+        let history = run.history.borrow();
+        is_done.then(|| history.entries.len() > entries && history.ends_with_success())
     }
 
-    fn admin_names(&self) -> impl Iterator<Item = &'a str> {
-        self.run.workload.admin.keys().map(|name| name.get_ref().as_str())
-    }
-
-    /// Runs `admin` commands on each server. Returns those that have worked on none.
-    async fn administer<'n>(
-        &self,
-        names: impl IntoIterator<Item = &'n str>,
-        probe_of: fn(&str) -> Probe,
-    ) -> Vec<&'n str> {
-        let mut idle = Vec::new();
-        for name in names {
-            let probe = probe_of(name);
-            let round = async |servers: &[NodeId]| {
-                let mut pending = Pending::default();
-                for &server in servers {
-                    let result = self.run.probe_admin(&probe, server).await;
-                    pending.failing.extend(result.is_err().then_some(server));
-                    self.run.driver.recovery().note_attempt(&probe, server, result);
+    /// Runs an `admin` command on each server. Returns whether it has worked on all.
+    async fn administer(&self, probe: Probe) -> bool {
+        let round = async |servers: &[NodeId]| {
+            let mut pending = Pending::default();
+            for &server in servers {
+                if !self.run.probe_admin(&probe, server).await {
+                    pending.failing.push(server);
                 }
-                Some(pending)
-            };
-            if !self.repeat(&probe, Retries::ONCE, round).await {
-                idle.push(name);
             }
-        }
-        idle
+            Some(pending)
+        };
+        self.repeat(&probe, Retries::ONCE, round).await.len() == self.servers.len()
     }
 
     async fn compare_digests(&self, probe: Probe) -> Verdict {
@@ -229,25 +281,27 @@ impl<'a> Prober<'a> {
     }
 
     /// Repeats a probe's `round` for the servers that have not passed, for as long as they may
-    /// take. Returns whether any has answered. A round returns `None` if it could not ask.
+    /// take. Returns those that have answered. A round returns `None` if it could not ask.
     pub(super) async fn repeat(
         &self,
         probe: &Probe,
         retries: Retries,
         mut round: impl AsyncFnMut(&[NodeId]) -> Option<Pending>,
-    ) -> bool {
+    ) -> Vec<NodeId> {
         let driver = self.run.driver;
         let recovery = driver.recovery();
         let began = driver.now();
         let lag_end = if recovery.is_control() { began } else { began + LIMIT };
 
         let mut servers = self.servers.clone();
+        let mut answered = BTreeSet::new();
         let mut answered_at = None;
         let mut retry_pause = FIRST_PAUSE;
         for attempts in 1.. {
             let Some(Pending { failing, lagging }) = round(&servers).await else { break };
             let now = driver.now();
-            if servers.iter().any(|server| !failing.contains(server)) {
+            answered.extend(servers.iter().filter(|server| !failing.contains(server)));
+            if !answered.is_empty() {
                 answered_at.get_or_insert(now);
             }
 
@@ -281,6 +335,6 @@ impl<'a> Prober<'a> {
             };
             driver.requests().settle(pause).await;
         }
-        answered_at.is_some()
+        Vec::from_iter(answered)
     }
 }

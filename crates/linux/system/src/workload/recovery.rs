@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// The number of a client's operations in one round. Each has a *fresh* line of the plan, whose
 /// number no earlier line has had, so that it does not repeat an earlier operation.
-const FRESH_LINES: u16 = 6;
+pub(super) const FRESH_LINES: u16 = 6;
 
 /// Returns the key of an operation, as the checkers read it.
 fn key_of(fields: &Value) -> Option<String> {
@@ -143,6 +143,7 @@ impl Run<'_> {
         end: &Value,
     ) {
         let recovery = self.driver.recovery();
+        self.responses.update(|count| count + 1);
         let is_final = role == Role::Final;
         let function = one_line(&json::word(&invocation["f"]).to_lowercase());
         // A healthy system can refuse a conditional operation, such as a compare-and-set.

@@ -11,6 +11,9 @@ use wire::{Exchange, Stream, http};
 /// The starts of the decoded errors with which HTTP and gRPC say that something does not exist.
 const NOT_FOUND: [&str; 3] = ["404", "410", "NOT_FOUND"];
 
+/// The words that precede an error reply in a problem's text.
+pub(super) const REPLY: &str = "gets the reply ";
+
 /// What the servers have answered to one command.
 #[derive(Default)]
 pub(super) struct Replies {
@@ -44,7 +47,7 @@ impl Problem {
     fn error(request: &str, reply: &str) -> Self {
         let status = reply.split(' ').next();
         let not_found = NOT_FOUND.into_iter().find(|known| Some(*known) == status);
-        let text = format!("gets the reply {}", one_line(&masked(reply.trim_end())));
+        let text = format!("{REPLY}{}", one_line(&masked(reply.trim_end())));
         Self { not_found, ..Self::new(request, text) }
     }
 }

@@ -43,6 +43,10 @@ const MAX_PAUSE_STEPS: u32 = 10;
 const READ_PAUSES_S: [u64; 5] = [0, 1, 2, 3, 4];
 /// The pause between a server's two updates, long enough for a timestamp in its reply to change.
 const CLOCK_TICK: Duration = Duration::from_secs(1);
+/// The number of attempts at a server's last update.
+const SAMPLE_ATTEMPTS: u32 = 3;
+/// The pause after such an attempt has failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// The number of last rounds whose reads of a missing key become samples. A pattern needs two, and
 /// the last rounds least often meet an election.
 const MISSING_KEY_ROUNDS: usize = 2;
@@ -178,7 +182,7 @@ impl<'a, 'b> Sampler<'a, 'b> {
     /// Takes all samples. An error says why they show no success.
     pub(super) async fn take(mut self) -> Result<Samples, String> {
         let mut before = self.read_missing_key().await;
-        self.first_update().await?;
+        let first = self.first_update().await?;
         // If the first update took more attempts than there are servers, the cluster was
         // unavailable. The reads before it may then show that outage, and not a missing key.
         if self.number - FIRST_NUMBER > self.servers.len() as u32 {
@@ -187,15 +191,20 @@ impl<'a, 'b> Sampler<'a, 'b> {
 
         let mut accepting = Vec::new();
         for server in self.servers.clone() {
-            if self.update(server).await.is_ok() {
+            if self.update(server).await.is_ok() || server == first {
                 accepting.push(server);
             }
         }
         sleep(CLOCK_TICK).await;
         for server in accepting {
-            // If this fails, that server's wording has only one sample, and matches nothing. Its
-            // later updates then count only if they are read back, which is safe.
-            let _outcome = self.update(server).await;
+            // A rate limit may refuse an update. If all fail, that server's wording has only one
+            // sample, and its later updates count only if they are read back, which is safe.
+            for _ in 0..SAMPLE_ATTEMPTS {
+                if self.update(server).await.is_ok() {
+                    break;
+                }
+                sleep(RETRY_PAUSE).await;
+            }
         }
 
         self.read_again(before).await;
@@ -253,8 +262,8 @@ impl<'a, 'b> Sampler<'a, 'b> {
     }
 
     /// Repeats an update on each server in turn until it works. The cluster may still be electing a
-    /// leader, or only the leader may accept updates.
-    async fn first_update(&mut self) -> Result<(), String> {
+    /// leader, or only the leader may accept updates. Returns the server that has.
+    async fn first_update(&mut self) -> Result<NodeId, String> {
         let driver = self.run.driver;
         let deadline = driver.now() + ELECTION_TIME;
 
@@ -262,7 +271,7 @@ impl<'a, 'b> Sampler<'a, 'b> {
             let failures = self.number - FIRST_NUMBER;
             let server = self.servers[self.number as usize % self.servers.len()];
             match self.update(server).await {
-                Ok(()) => return Ok(()),
+                Ok(()) => return Ok(server),
                 Err(why) if driver.now() >= deadline => {
                     let name = driver.name(server);
                     let summary = "no server takes an update and shows it, even without faults";

@@ -129,6 +129,11 @@ pub(crate) struct Observed {
     pub(crate) rounds: Vec<Vec<Asked>>,
     /// The operations of a cluster's probes. Each probe has its own retries, so they are one round.
     pub(crate) probes: Vec<Asked>,
+    /// How a control's `admin` commands have failed right after a success, as a second compaction
+    /// does if nothing is left to compact.
+    pub(crate) refused_repeats: Vec<Asked>,
+    /// Whether some rounds have followed the check of the history.
+    pub(crate) has_added_requests: bool,
     /// The recent exits, if they had not stopped by the end of the watch.
     pub(crate) exits: Vec<LateExit>,
     /// The number of machines that need not answer: those that `may_lose` lets stay down, and

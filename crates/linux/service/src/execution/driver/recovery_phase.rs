@@ -25,7 +25,7 @@ use crate::evidence::recovery::{
     Asked, Controls, DRAIN_LIMIT, Health, LIMIT, Probe, Response, WELL, Watch, end_of_watch,
     shows_recovery,
 };
-use crate::execution::secrets::SECRETS;
+use crate::execution::secrets::{SECRETS, masked};
 use crate::execution::state::driven::Probing;
 use crate::execution::state::{SharedRun, State};
 use crate::protocol::Patience;
@@ -231,6 +231,7 @@ impl RecoveryHandle<'_> {
         self.shared.recover_until(nanos(self.driver.now() + pause) + 1).await;
         let state = &mut *self.shared.state();
 
+        state.driven.recovery.observed.has_added_requests = true;
         state.driven.recovery.counted.get_or_insert(state.clients.operations());
 
         // The run's finish timeout counts from `recovered_at` at the earliest. Postpone it, so that
@@ -289,14 +290,19 @@ impl RecoveryHandle<'_> {
         self.shared.state().driven.recovery.probing = None;
     }
 
-    /// Records a probe's attempt with a command that is not in the history. The error completes a
-    /// sentence about the command.
-    pub fn note_attempt(self, probe: &Probe, server: NodeId, result: Result<(), String>) {
+    /// Records how a control's command fails if it is repeated right after a success.
+    pub fn note_refused_repeat(self, command: &str, response: Response) {
+        let refusal = Asked { function: masked(command), response, ..Asked::default() };
+        self.shared.state().driven.recovery.observed.refused_repeats.push(refusal);
+    }
+
+    /// Records a probe's attempt with a command that is not in the history.
+    pub fn note_attempt(self, probe: &Probe, server: NodeId, response: Response, failure: &str) {
         self.begin_attempt(probe, server);
         self.note_response(Asked {
             function: probe.command.clone(),
-            response: if result.is_ok() { Response::Answered } else { Response::ANY_ERROR },
-            failure: result.err().unwrap_or_default(),
+            response,
+            failure: failure.to_owned(),
             ..Asked::default()
         });
         self.end_attempt();
