@@ -47,9 +47,9 @@ print(c.CFUNCTYPE(c.c_uint)(c.addressof(c.c_char.from_buffer(code)))())";
 }
 
 #[test]
-fn merge_says_why_the_failure_of_a_shard_may_not_repeat() {
+fn merge_refuses_the_failure_of_a_program_that_has_changed() {
     let project = Project::of_client("exit 1", "");
     project.expect("test --shard 1/1 --out target/1.jsonl --repros target/1", 1, &[]);
     project.edit("client.sh", "exit 1", "checked");
-    project.expect("merge target/1.jsonl", 75, &["if the shards ran other programs"]);
+    project.expect("merge target/1.jsonl", 65, &["client.sh has changed"]);
 }

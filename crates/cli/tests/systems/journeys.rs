@@ -257,11 +257,10 @@ fn a_call_is_named_by_its_method_and_keeps_its_former_name() {
 fn a_late_reading_gets_a_new_session() {
     let project = rpc("faults = 'reset'");
     project.edit("rpc.py", r#""news" not in items"#, "True");
-    let warning = "even after a new login";
-    assert!(!project.run("test").exits(0).out.contains(warning));
+    project.expect("test", 0, &[]);
 
     project.edit("rpc.py", "time.time() + 60", "min([time.time() + 60, *sessions.values()])");
-    project.expect("test", 0, &[warning]);
+    project.expect("test", 2, &["even after a new login"]);
 }
 
 #[test]

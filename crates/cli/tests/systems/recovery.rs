@@ -43,7 +43,7 @@ fn a_wrong_result_of_a_repeat_is_neither_a_violation_nor_evidence() {
     register("'ok 7' if items else items.append(1) or 'info'", FINAL).expect(
         "test",
         2,
-        &["no later result was checked"],
+        &["a check then rejects them"],
     );
 }
 
@@ -79,7 +79,7 @@ fn one_replica_does_not_answer_for_another() {
 #[ignore = "slow"]
 fn a_refusal_that_the_model_allows_is_no_violation() {
     for (arguments, code, words) in
-        [("[5,6]", 0, "HOLDS"), ("[0,0]", 2, "a refusal or no recovery")]
+        [("[5,6]", 0, "HOLDS"), ("[0,0]", 2, "no run without faults has had")]
     {
         let project = register("'fail' if f == 'cas' else 'ok 0'", FINAL);
         project.edit("tribunal.toml", "else 'ok 0'\"", "else 'ok ' + value.replace('null', '0')\"");

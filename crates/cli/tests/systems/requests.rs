@@ -206,7 +206,7 @@ fn mistakes_in_these_keys_are_explained() {
 }
 
 #[test]
-fn a_pass_warns_if_no_request_was_canceled() {
+fn a_short_pass_says_if_no_request_was_canceled() {
     let words = ["was canceled in 0 of 4 cases", "compensation is untested"];
     local(ADD, &format!("{SHOW}\ncanceled.status = 'canceled'")).expect("test", 0, &words);
 }

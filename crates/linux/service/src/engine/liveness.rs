@@ -45,8 +45,8 @@ const MAX_RELEASERS: usize = 8;
 /// The time between two of those, in which the others can begin to wait again.
 const RELEASE_PERIOD: Duration = Duration::from_millis(200);
 
-const LEAK_NOTE: &str = "\n  note     the same happens after many operations without any fault, and \
-    a restart cures it, so the service leaks something";
+const LEAK_NOTE: &str = "\n  note     the same happens after many operations without any fault, \
+    and a restart cures it, so the service leaks something";
 
 impl Processes {
     /// Returns the final result of a Rust test's case, given its first run.

@@ -15,8 +15,8 @@
 //! of a client with fresh lines of its plan. An *operation* is a function and a key, such as `read`
 //! of `x`. A round may have several *attempts* ([`Asked`]) at it, such as one for each replica. An
 //! attempt ends with silence, an error, a `fail` (which may be a refusal), or an *answer* (a
-//! success, or a known refusal). A cluster's [`Probe`]s are such operations too: its reads, updates,
-//! digests and `admin` commands, each with attempts on every server.
+//! success, or a known refusal). A cluster's [`Probe`]s are such operations too: its reads,
+//! updates, digests and `admin` commands, each with attempts on every server.
 
 mod observed;
 #[cfg(test)]

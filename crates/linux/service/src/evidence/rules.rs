@@ -58,8 +58,8 @@ const MUST_HIT: [(FaultKind, u64); 7] = [
 /// A reason why a campaign's verdict is unknown.
 pub(crate) struct Reason {
     pub(crate) text: String,
-    /// A case that shows it. Unless the reason is among [`Campaign::reasons_of_case`], it takes many
-    /// such cases.
+    /// A case that shows it. Unless the reason is among [`Campaign::reasons_of_case`], it takes
+    /// many such cases.
     pub(crate) seed: Option<Seed>,
 }
 
@@ -98,7 +98,9 @@ impl Campaign<'_> {
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
         reasons.extend(self.unchecked_faults());
-        reasons.extend(self.uncanceled_sagas().map(Reason::from));
+        if self.report.cases >= RARE_KIND_CASES {
+            reasons.extend(self.uncanceled_sagas().map(Reason::from));
+        }
         reasons.extend(self.missed_faults().into_iter().map(Reason::from));
         reasons.extend(self.missed_service_faults().map(Reason::from));
         reasons.extend(self.missed_marks().into_iter().map(Reason::from));
@@ -418,10 +420,9 @@ impl Campaign<'_> {
         }
     }
 
-    /// Returns a reason if the test says what a canceled saga looks like, and no case has had one.
-    fn uncanceled_sagas(&self) -> Option<String> {
-        let is_untested = self.has_sagas() && !self.totals.has(&Fact::Canceled);
-        (is_untested && self.report.cases >= RARE_KIND_CASES).then(|| {
+    /// Returns advice if the test says what a canceled saga looks like, and no case has had one.
+    pub(crate) fn uncanceled_sagas(&self) -> Option<String> {
+        (self.has_sagas() && !self.totals.has(&Fact::Canceled)).then(|| {
             "no request was canceled in any case, so compensation is untested. Check that \
              `canceled` fits a row of `state`, and list a request whose last step is refused"
                 .to_owned()

@@ -27,6 +27,7 @@ impl Campaign<'_> {
     /// Returns lines for what the test should have reached, and has not.
     pub(super) fn missed_lines(&self) -> Vec<String> {
         let mut missed = Vec::from_iter(self.unreached_failovers());
+        missed.extend(self.uncanceled_sagas());
         missed.extend(self.missed_kinds());
 
         for fact in self.totals.facts.keys() {

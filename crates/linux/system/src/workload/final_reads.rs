@@ -18,8 +18,8 @@ use serde_json::Value;
 use serial_oracle::json;
 use std::collections::BTreeMap;
 
-const MAY_LAG: &str = "\n  The read was repeated for five minutes. If a replica may lag for longer, \
-    set `recovery_time` in [workload]";
+const MAY_LAG: &str = "\n  The read was repeated for five minutes. If a replica may lag for \
+    longer, set `recovery_time` in [workload]";
 
 /// The latest final read that each server has answered. A later failure does not erase it.
 #[derive(Default)]

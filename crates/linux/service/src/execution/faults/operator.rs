@@ -7,8 +7,8 @@
 //! 4. It starts the member on its initial disk, and waits until that is ready.
 //!
 //! The operator runs on the machine of the test's body, which no fault affects. It gives up on a
-//! change that still fails five minutes after the *heal*, the end of all faults. The case continues,
-//! and `engine::reruns` then finds out whether the change works without the other faults.
+//! change that still fails five minutes after the *heal*, the end of all faults. The case goes
+//! on, and `engine::reruns` then finds out whether the change works without the other faults.
 
 use crate::evidence::Fact;
 use crate::evidence::recovery::LIMIT;

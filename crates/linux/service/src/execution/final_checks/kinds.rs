@@ -32,8 +32,8 @@ struct Kind {
     call: Call<Data>,
     /// The servers at which it has succeeded, with the other members of their groups.
     servers: BTreeSet<NodeId>,
-    /// The servers at which it has not succeeded since the heal, or since its last failure. Each has
-    /// the latest error of the check, unless the server has given no answer.
+    /// The servers at which it has not succeeded since the heal, or since its last failure. Each
+    /// has the latest error of the check, unless the server has given no answer.
     failing: BTreeMap<NodeId, Option<String>>,
     /// The fingerprints of the check's latest errors, from any server.
     errors: BTreeSet<u64>,
@@ -184,6 +184,9 @@ impl SharedRun {
         let calls = Vec::from_iter(kind.failing.keys().map(call));
         let count = calls.len();
 
+        // A slow operation may take as long as it could when it succeeded.
+        let give_up = self.state().input.case().map(|case| case.clients.give_up);
+        let wait = wait.max(give_up.unwrap_or_default());
         let end = kernel::now() + nanos(wait);
         self.state().faults.recovered_at = end;
         self.ask(calls, end);

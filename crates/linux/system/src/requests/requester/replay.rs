@@ -251,7 +251,7 @@ impl Requester<'_> {
                  late damage: let its session last for ten minutes",
                 read.name
             );
-            self.run.driver.evidence().add_fact(Fact::doubtful(&read.name, &text));
+            self.run.driver.evidence().add_fact(Fact::doubtful(read.name, &text));
         }
         answer
     }
