@@ -164,7 +164,8 @@ impl Oracle<'_> {
         !comparison.alignment.changes.iter().all(|change| {
             is_excusable(comparison, change)
                 && (self.is_in_varying_field(comparison, change)
-                    || may_be_renumbered(comparison, change, case))
+                    || may_be_renumbered(comparison, change, case)
+                    || self.may_be_plain_gap(comparison, change, case))
         })
     }
 
@@ -334,8 +335,5 @@ fn is_excusable(comparison: &Comparison, change: &Change) -> bool {
 fn may_be_renumbered(comparison: &Comparison, change: &Change, case: &Circumstances) -> bool {
     let Some([model, actual]) = comparison.single_words(change) else { return false };
     let number = number_in(comparison.actual.output.spell(actual));
-    let is_higher = comparison.numbers(change).is_some_and(|[model, actual]| actual > model);
-    model.id.is_some()
-        || number.is_some_and(|number| case.ids.contains(&number))
-        || (is_higher && case.may_have_gaps())
+    model.id.is_some() || number.is_some_and(|number| case.ids.contains(&number))
 }

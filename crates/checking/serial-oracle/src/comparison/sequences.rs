@@ -16,7 +16,7 @@ use super::identity::{Identities, Occurrence};
 use super::renumbering::{Trend, field_of, is_from_sequence};
 use super::{Circumstances, Comparison, Effort};
 use crate::Oracle;
-use crate::align::ChangeKind;
+use crate::align::{Change, ChangeKind};
 use checkers::Verdict;
 use history::requests::Disturbance;
 use std::collections::BTreeSet;
@@ -33,17 +33,30 @@ impl Oracle<'_> {
         if !case.may_have_gaps() || !self.may_be_drawn(identities, number)? {
             return Ok(false);
         }
-        if effort == Effort::Quick {
-            return Ok(true);
-        }
 
-        let skips = |disturbance| self.skips(number, disturbance);
-        Ok(if number.word.id.is_some() {
-            !self.shows(number, Trend::Repeats, effort)?
-                && (skips(Disturbance::Rollback) || skips(Disturbance::Restart))
-        } else {
-            skips(Disturbance::Rollback) && skips(Disturbance::Restart)
-        })
+        let skips = |disturbance| self.skips(number.comparison, number.field, disturbance);
+        if number.word.id.is_none() {
+            return Ok(skips(Disturbance::Rollback) && skips(Disturbance::Restart));
+        }
+        Ok(effort == Effort::Quick
+            || !self.shows(number, Trend::Repeats, effort)?
+                && (skips(Disturbance::Rollback) || skips(Disturbance::Restart)))
+    }
+
+    /// Returns whether a gap could explain a change, although its number is not written like an id.
+    ///
+    /// Most higher numbers are counts that show a wrong order. Such an order must rank below one
+    /// that agrees for longer, so even this first look makes the experiment.
+    pub(super) fn may_be_plain_gap(
+        &self,
+        comparison: &Comparison,
+        change: &Change,
+        case: &Circumstances,
+    ) -> bool {
+        let field = || field_of(&comparison.model.output, change.model.words.start);
+        case.may_have_gaps()
+            && comparison.numbers(change).is_some_and(|[model, actual]| actual > model)
+            && self.skips(comparison, field(), Disturbance::Rollback)
     }
 
     /// Returns whether a number looks like one that a request has drawn, before any experiment.
@@ -71,15 +84,14 @@ impl Oracle<'_> {
         })
     }
 
-    /// Returns whether a number's field skips under a disturbance.
-    fn skips(&self, number: &Occurrence<'_>, disturbance: Disturbance) -> bool {
-        let comparison = number.comparison;
+    /// Returns whether a field of a result skips under a disturbance.
+    fn skips(&self, comparison: &Comparison, field: u64, disturbance: Disturbance) -> bool {
         let mut known = comparison.skipping_fields.borrow_mut();
         let fields = known.entry(disturbance).or_insert_with(|| {
             // An experiment that the system does not survive shows nothing about sequences.
             self.skipping_fields(comparison, disturbance).unwrap_or_default()
         });
-        fields.contains(&number.field)
+        fields.contains(&field)
     }
 
     /// Makes an experiment, and returns the fields of a result that skip.
