@@ -56,6 +56,7 @@ const MIN_SCHEDULED_CALLS: u16 = 4;
 pub struct Served;
 
 // Users' pages of `Node` and `Scenario` would list these types, which no test needs.
+#[doc(hidden)]
 impl Node for Served {
     type Config = Config;
     type Op = Data;
@@ -194,6 +195,7 @@ impl Service {
     }
 }
 
+#[doc(hidden)]
 impl Scenario for Service {
     type Node = Served;
 
