@@ -2,10 +2,9 @@
 
 python3 ci/tools/count_names.py DOC_DIRECTORY [--list]
 
-A name is an item with a page of its own, such as a type or a function. The count includes the items
-of this workspace's other crates to which those pages link, because a reader reaches them too.
-Rustdoc makes such a link only if it has documented the other crate, so run `cargo doc --workspace`.
-A link to a hidden item leads nowhere, and is an error.
+A name is an item with a page of its own, such as a type or a function. Those pages also link to
+items of this workspace's other crates, but only if rustdoc has documented that crate first, which
+cargo does not ensure. So the limit leaves those out. A link to a hidden item is an error.
 """
 
 import argparse
@@ -53,9 +52,9 @@ def main() -> None:
     if arguments.list:
         print("\n".join(names))
 
-    linked = sum(not name.startswith("tribunal/") for name in names)
-    print(f"tribunal shows {len(names)} names, of which {linked} are links to its other crates")
-    if len(names) > MAX_NAMES:
+    own = sum(name.startswith("tribunal/") for name in names)
+    print(f"tribunal shows {own} names, and links to {len(names) - own} of its other crates")
+    if own > MAX_NAMES:
         sys.exit(f"expected at most {MAX_NAMES}: export only what users need")
 
     hidden = [name for name in names if not (docs / name).exists()]
