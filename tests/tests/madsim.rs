@@ -4,10 +4,11 @@
 //! ignoring any build flags and target directory set in the environment.
 
 use engine_madsim::{Madsim, Profile, StartError};
-use explorer::any::{Commands, ReplayOptions};
+use explorer::any::ReplayOptions;
+use explorer::simulator::erase;
 use explorer::{
-    AnyScenario, Budget, CaseOptions, Engine, Expected, Progress, Replayed, Report, Verdict, repro,
-    seed_of,
+    AnyScenario, Budget, CaseOptions, Engine, Expected, Outcome, Progress, Replayed, Report,
+    Verdict, case_of_seed, repro, seed_of,
 };
 use libtest_mimic::{Arguments, Failed, Trial};
 use node::{Mutation, MutationKind};
@@ -187,17 +188,17 @@ fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
     Err(format!("cargo {verb}: {}\n{out}{err}", output.status).into())
 }
 
-fn case(index: u64) -> String {
+/// Runs a random case of two-phase commit.
+fn run(engine: &dyn Engine, index: u64, recording: bool) -> Outcome {
     let scenario = scenarios::two_phase_commit::two_phase_commit();
-    Commands::case_text(&scenario, seed_of(7, index), &CaseOptions::default())
+    let case = case_of_seed(&scenario, seed_of(7, index), &CaseOptions::default());
+    engine.judge(&scenario, &erase(&case), recording).0
 }
 
 /// Checks that a case has the same digest in another process, in another order, and when recorded.
 fn a_case_has_one_digest(profile: Profile) -> Result<(), Failed> {
     let engine = tests::madsim(profile)?;
-    let digest = |engine: &dyn Engine, index, recording| {
-        engine.judge("two_phase_commit", &case(index), recording).0.digest
-    };
+    let digest = |engine: &dyn Engine, index, recording| run(engine, index, recording).digest;
     let first: Vec<u64> = (0..20).map(|index| digest(&*engine, index, false)).collect();
     let fresh = Madsim::start(profile, tests::madsim_worker()?)?;
     for index in (0..20).rev() {
@@ -257,7 +258,7 @@ fn impatient(program: PathBuf) -> Result<Madsim, Failed> {
 /// Runs one case with `program` as the worker, and returns the verdict.
 fn verdict_of(program: PathBuf) -> Result<Verdict, Failed> {
     let engine = impatient(program)?;
-    Ok(engine.judge("two_phase_commit", &case(1), false).0.verdict)
+    Ok(run(&engine, 1, false).verdict)
 }
 
 fn expect(verdict: &Verdict, signature: &str) -> Result<(), Failed> {
@@ -288,7 +289,7 @@ fn a_case_without_an_end() -> Result<(), Failed> {
     let hangs = impostor("hangs", &hello(), "read line; exec sleep 60")?;
     let engine: Arc<dyn Engine> = Arc::new(impatient(hangs)?);
     for _ in 0..2 {
-        let verdict = engine.judge("two_phase_commit", &case(1), false).0.verdict;
+        let verdict = run(&*engine, 1, false).verdict;
         if !matches!(&verdict, Verdict::Unknown(why) if why.contains("of real time")) {
             return Err(format!("expected an unknown verdict, got {verdict}").into());
         }

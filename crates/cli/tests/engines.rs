@@ -3,15 +3,13 @@
 //! time, and only timed faults mean the same on every engine.
 
 use engine_madsim::{Madsim, Profile};
-use explorer::any::ReplayOptions;
 use explorer::engines::real::Real;
+use explorer::simulator::{AnyCase, Erased, Watch};
 use explorer::{
-    Anomaly, AnyScenario, Budget, CaseOptions, Engine, Expected, Outcome, Progress, Record, Report,
-    Repro, Shape,
+    AnyScenario, Budget, CaseOptions, Engine, Expected, Outcome, Progress, Record, Report, Shape,
 };
 use libtest_mimic::{Arguments, Failed, Trial};
 use std::num::NonZero;
-use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
 use world::Faults;
@@ -101,21 +99,12 @@ impl Engine for Guest {
         self.runner.jobs()
     }
 
-    fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record) {
+    fn judge(&self, scenario: &dyn Erased, case: &AnyCase, recording: bool) -> (Outcome, Record) {
         self.runner.judge(scenario, case, recording)
-    }
-
-    fn judge_scenario(
-        &self,
-        scenario: &dyn AnyScenario,
-        case: &str,
-        recording: bool,
-    ) -> (Outcome, Record) {
-        self.runner.judge_scenario(scenario, case, recording)
     }
 }
 
-/// The heap engine behind the `Engine` trait. It wraps each case in a repro and replays that.
+/// The heap engine behind the `Engine` trait.
 #[derive(Debug)]
 struct Heap;
 
@@ -132,15 +121,9 @@ impl Engine for Heap {
         true
     }
 
-    fn judge(&self, scenario: &str, case: &str, _: bool) -> (Outcome, Record) {
-        let case: toml::Table = case.parse().expect("a case is TOML");
-        let repro = Repro::open(&Anomaly::new("", "", ""), 0, case);
-        let text = repro.to_text().expect("TOML again");
-        let registry = registry::all();
-        let scenario = registry.iter().find(|known| known.name() == scenario).expect("its name");
-        let replay = scenario
-            .replay(Path::new("case"), &text, ReplayOptions::default())
-            .expect("a case of it");
-        (replay.outcome, Record { events: replay.events, ..Record::default() })
+    fn judge(&self, scenario: &dyn Erased, case: &AnyCase, recording: bool) -> (Outcome, Record) {
+        let mut watch = Watch::default();
+        watch.record = recording;
+        scenario.run(case, watch)
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};
+use explorer::simulator::{AnyCase, Erased, to_toml};
 use explorer::{Engine, Outcome, Record};
 use process_pool::build::Program;
 use process_pool::{Answer, Exit, Hello, Pool, Worker};
@@ -91,10 +92,14 @@ impl Engine for Madsim {
         true
     }
 
-    fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record) {
+    fn judge(&self, scenario: &dyn Erased, case: &AnyCase, recording: bool) -> (Outcome, Record) {
+        let case = match to_toml(case) {
+            Ok(text) => text,
+            Err(why) => return (Outcome::unknown(format!("the case {why}")), Record::default()),
+        };
         let request = Request {
-            scenario: scenario.to_owned(),
-            case: case.to_owned(),
+            scenario: scenario.name(),
+            case,
             streams: self.profile == Profile::Tcp,
             recording,
         };

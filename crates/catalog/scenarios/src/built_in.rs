@@ -1,7 +1,7 @@
 //! The type of every scenario in the catalog. A correct protocol, its planted bugs and its naive
 //! versions differ only in their node type, so they share the same checks.
 
-use explorer::{Expected, Planted, Shape};
+use explorer::{CatalogEntry, Expected, Focus, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};
 use world::{ClusterView, Faults, Make};
 
@@ -21,6 +21,7 @@ pub struct BuiltIn<N: Node, S> {
     pub(crate) shape: Shape,
     pub(crate) setup: S,
     pub(crate) make: Make<N>,
+    focus: Option<Focus>,
     /// The protocol's planted bugs. The registry fills this in.
     pub mutants: Vec<Planted<N::Op, N::Config>>,
 }
@@ -28,12 +29,24 @@ pub struct BuiltIn<N: Node, S> {
 impl<N: Node, S: Clone> BuiltIn<N, S> {
     /// Creates the scenario of a correct protocol.
     pub(crate) fn new(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
-        Self { name, about, shape, setup, make: N::new, mutants: Vec::new() }
+        let focus = crate::focus::of(name);
+        Self { name, about, shape, setup, make: N::new, focus, mutants: Vec::new() }
     }
 
     /// Creates a scenario that is expected to fail. Its campaigns need not reach any coverage mark.
     pub(crate) fn naive(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
         Self::new(name, about, Shape { expected: Expected::Violated, marks: &[], ..shape }, setup)
+    }
+
+    /// Returns the scenario's entry in the catalog, without a legend.
+    pub(crate) fn entry(&self) -> CatalogEntry<N> {
+        CatalogEntry {
+            focus: self.focus,
+            // The decoders are a large part of the release build, and the tests run this check.
+            #[cfg(debug_assertions)]
+            round_trips: Some(explorer::engines::heap::RoundTrips::install),
+            ..CatalogEntry::new(self.make)
+        }
     }
 
     /// Returns the same scenario for another node type, such as a patched copy of `N`.
@@ -54,14 +67,17 @@ impl<N: Node, S: Clone> BuiltIn<N, S> {
 /// Implements the methods of `Scenario` that are the same for every [`BuiltIn`]. `legend` names a
 /// constant of the module `legend`.
 macro_rules! common_methods {
-    (legend: $terms:ident) => {
-        common_methods!();
-
-        fn story_terms(&self) -> &'static [explorer::Term] {
-            crate::legend::$terms
-        }
-    };
     () => {
+        common_methods!(entry: |scenario: &Self| scenario.entry());
+    };
+    (legend: $terms:ident $(, suits_focus: $suits:expr)?) => {
+        common_methods!(entry: |scenario: &Self| explorer::CatalogEntry {
+            terms: crate::legend::$terms,
+            $(suits_focus: $suits,)?
+            ..scenario.entry()
+        });
+    };
+    (entry: $entry:expr) => {
         fn name(&self) -> String {
             self.name.to_owned()
         }
@@ -74,23 +90,9 @@ macro_rules! common_methods {
             self.shape.clone()
         }
 
-        fn focus(&self) -> Option<explorer::Focus> {
-            crate::focus::of(self.name)
-        }
-
-        fn node_constructor(&self) -> world::Make<Self::Node> {
-            self.make
-        }
-
-        // The decoders are a large part of the release build, and the tests run this check.
-        fn check_round_trips(
-            &self,
-            check: explorer::engines::heap::RoundTrips,
-            world: &mut world::World<Self::Node>,
-        ) {
-            if const { cfg!(debug_assertions) } {
-                check.install(world);
-            }
+        fn catalog_entry(&self) -> explorer::CatalogEntry<Self::Node> {
+            let entry = $entry;
+            entry(self)
         }
 
         fn mutants(

@@ -275,22 +275,26 @@ fn is_transfer(from: Step, to: Step) -> bool {
     }
 }
 
+/// Returns the notation of a workload's traces.
+fn terms(workload: &Workload) -> &'static [Term] {
+    match workload {
+        Workload::Lists | Workload::Registers | Workload::Bank => legend::TRANSACTIONS,
+        Workload::FileSystem => legend::FILE_SYSTEM,
+        Workload::Patients => legend::PATIENTS,
+        Workload::Parcels { .. } => legend::PARCELS,
+    }
+}
+
 impl<N> Scenario for BuiltIn<N, Transactions>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    common_methods!();
-
-    fn story_terms(&self) -> &'static [Term] {
-        match self.setup.workload {
-            Workload::Lists | Workload::Registers | Workload::Bank => legend::TRANSACTIONS,
-            Workload::FileSystem => legend::FILE_SYSTEM,
-            Workload::Patients => legend::PATIENTS,
-            Workload::Parcels { .. } => legend::PARCELS,
-        }
-    }
+    common_methods!(entry: |scenario: &Self| explorer::CatalogEntry {
+        terms: terms(&scenario.setup.workload),
+        ..scenario.entry()
+    });
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let workload = self.setup.workload;

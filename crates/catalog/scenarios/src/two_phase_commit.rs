@@ -123,25 +123,24 @@ fn vetoers(op: &Op) -> Vec<u16> {
     op.items.iter().filter(|item| item.action == Action::Veto).map(|item| item.at).collect()
 }
 
+/// Requires a write, because the wrong outcome of a read does no visible harm. If there are
+/// vetoes, a vetoed transaction must write elsewhere, since that is the one that goes wrong.
+fn suits_focus(ops: &[&Op]) -> bool {
+    let has_vetoes = ops.iter().any(|op| !vetoers(op).is_empty());
+    ops.iter().any(|op| {
+        let vetoers = vetoers(op);
+        let writes = op.items.iter().any(|item| {
+            matches!(item.action, Action::Add(amount) if amount != 0) && !vetoers.contains(&item.at)
+        });
+        writes && (!has_vetoes || !vetoers.is_empty())
+    })
+}
+
 impl<N: Commit> Scenario for BuiltIn<N, FreeVotes> {
     type Node = N;
 
-    common_methods!(legend: COMMIT);
+    common_methods!(legend: COMMIT, suits_focus: suits_focus);
     commit::commit_methods!();
-
-    /// Requires a write, because the wrong outcome of a read does no visible harm. If there are
-    /// vetoes, a vetoed transaction must write elsewhere, since that is the one that goes wrong.
-    fn suits_focus(&self, ops: &[&Op]) -> bool {
-        let has_vetoes = ops.iter().any(|op| !vetoers(op).is_empty());
-        ops.iter().any(|op| {
-            let vetoers = vetoers(op);
-            let writes = op.items.iter().any(|item| {
-                matches!(item.action, Action::Add(amount) if amount != 0)
-                    && !vetoers.contains(&item.at)
-            });
-            writes && (!has_vetoes || !vetoers.is_empty())
-        })
-    }
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Rng::new(key)))

@@ -264,7 +264,7 @@ impl Shards<ScenarioResult> {
         let name = scenario.name();
         let own = self.results.iter().filter(|result| result.scenario == name);
         let shares: Vec<_> = own.map(|result| result.share.clone()).collect();
-        explorer::merge(scenario, budget, &shares).ok()
+        explorer::merge(&scenario.on(None), budget, &shares).ok()
     }
 }
 

@@ -9,6 +9,7 @@ use explorer::engine::{REAL, REAL_KINDS};
 #[cfg(all(feature = "real", not(madsim)))]
 use explorer::engines::real::Real;
 use explorer::repro::Header;
+use explorer::simulator::{AnyCase, Erased};
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use html_report::hints::suggestion;
 use process_pool::build::{OwnProgram, Source};
@@ -129,8 +130,9 @@ impl Engine for Unstarted {
         true
     }
 
-    fn judge(&self, scenario: &str, _: &str, _: bool) -> (Outcome, Record) {
-        (Outcome::unknown(format!("{} cannot run {scenario}", self.name)), Record::default())
+    fn judge(&self, scenario: &dyn Erased, _: &AnyCase, _: bool) -> (Outcome, Record) {
+        let why = format!("{} cannot run {}", self.name, scenario.name());
+        (Outcome::unknown(why), Record::default())
     }
 }
 

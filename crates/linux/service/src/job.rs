@@ -4,8 +4,6 @@
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Reply, Request, Snapshots};
 use crate::scenario::ServiceCase;
-use crate::scenario::text::parse_case;
-use explorer::Outcome;
 use process_pool::child::Host;
 use std::io;
 use std::time::Duration;
@@ -40,19 +38,11 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Waits for the next valid request. Returns `None` once the engine has hung up.
+    /// Waits for the next request. Returns `None` once the engine has hung up.
     pub(crate) fn receive(&self) -> Option<(Job, Request)> {
-        loop {
-            // A broken connection counts as a hang-up.
-            let (request, _) = self.host.receive::<Request>().ok()??;
-            match parse_case(&request.case) {
-                Ok(case) => return Some((Job::new(case, self.options, &request), request)),
-                Err(error) => {
-                    let why = format!("the case cannot be read: {error}");
-                    self.send_result(Outcome::unknown(why).into()).ok()?;
-                }
-            }
-        }
+        // A broken connection counts as a hang-up.
+        let (request, _) = self.host.receive::<Request>().ok()??;
+        Some((Job::new(self.options, &request), request))
     }
 
     /// Waits for the next job of a snapshot. Returns `None` once the engine has hung up.
@@ -71,8 +61,9 @@ impl Server {
 
 impl Job {
     /// Creates the job for a request, with a time limit that suits its case.
-    fn new(case: ServiceCase, options: Options, request: &Request) -> Self {
+    fn new(options: Options, request: &Request) -> Self {
         let Request { course, detail, snapshots, .. } = *request;
+        let case = request.case.clone();
         let attempt = request.attempt.clone();
 
         let deadlines = match course {

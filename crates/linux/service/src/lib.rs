@@ -65,7 +65,7 @@ pub use connections::keep_connection;
 pub use container::{Container, Mount};
 pub use engine::requests::judging;
 pub use engine::{
-    Limits, Service, answer, build_id, campaign, campaign_from, inspect, prepare, run_in_process,
+    Limits, Processes, Service, answer, build_id, inspect, prepare, run_in_process, start,
 };
 pub use execution::{exit, prepare_process};
 pub use kinds::{ALL_KINDS, DESTRUCTIVE, KINDS, NAME, NAME_FAULTS, REPEATS, kinds};
@@ -73,7 +73,7 @@ pub use options::{ClientKind, Options, configure};
 pub use protocol::Prepared;
 pub use scripted::Script;
 pub use sequence::sequence;
-pub use subject::Trials;
+pub use subject::search;
 pub use tokio::runtime::Builder as RuntimeBuilder;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
 pub use workload::{MemberChange, Request};

@@ -4,10 +4,10 @@ use crate::evidence::Evidence;
 use crate::evidence::liveness::{Excused, Liveness};
 use crate::evidence::recovery::{Controls, Observed};
 use crate::options::Varied;
-use crate::scenario::FirstRun;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
-use explorer::engine::{Brief, Disk, Exchange, Scheduled};
+use crate::scenario::{FirstRun, ServiceCase};
+use explorer::engine::{Brief, Exchange, Scheduled};
 use explorer::{Outcome, Record};
 use history::requests::{Entry, Serial};
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,16 @@ pub(crate) struct Shown {
     pub(crate) strace: Option<String>,
     /// The disk to export.
     pub(crate) disk: Option<Disk>,
+}
+
+/// The files that a run exports.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Disk {
+    pub(crate) node: node::NodeId,
+    /// The crash after which the files are copied, counted from 1. `None` means the end of the run.
+    pub(crate) crash: Option<usize>,
+    /// The destination directory.
+    pub(crate) to: PathBuf,
 }
 
 /// How much detail a run returns, besides its outcome.
@@ -216,11 +226,11 @@ impl Prepared {
 }
 
 /// A case to run.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Request {
-    /// The case, as TOML or JSON. See `scenario::text`.
-    pub(super) case: String,
+    #[serde(with = "exact")]
+    pub(super) case: ServiceCase,
     pub(super) course: Course,
     pub(super) attempt: Attempt,
     pub(super) deadline: Duration,
@@ -241,4 +251,42 @@ pub(crate) enum Reply {
     Retry,
     /// The case has to run without a snapshot, for this reason.
     NoSnapshot(String),
+}
+
+/// Sends a case without changing its operations. Messages are JSON, which has no infinities and may
+/// round a float, so a case with floats travels as TOML. That would slow other cases by a tenth.
+pub(crate) mod exact {
+    use crate::scenario::ServiceCase;
+    use explorer::Data;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+
+    #[derive(Serialize, Deserialize)]
+    enum Sent<C> {
+        Json(C),
+        Toml(String),
+    }
+
+    fn has_float(data: &Data) -> bool {
+        match data {
+            Data::Float(_) => true,
+            Data::List(items) => items.iter().any(has_float),
+            Data::Table(table) => table.values().any(has_float),
+            Data::Bool(_) | Data::Integer(_) | Data::Text(_) => false,
+        }
+    }
+
+    pub(crate) fn serialize<S: Serializer>(case: &ServiceCase, to: S) -> Result<S::Ok, S::Error> {
+        let sent = match case.calls.iter().any(|call| has_float(&call.op)) {
+            true => Sent::Toml(toml::to_string(case).map_err(ser::Error::custom)?),
+            false => Sent::Json(case),
+        };
+        sent.serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<ServiceCase, D::Error> {
+        match Sent::deserialize(from)? {
+            Sent::Json(case) => Ok(case),
+            Sent::Toml(text) => toml::from_str(&text).map_err(de::Error::custom),
+        }
+    }
 }

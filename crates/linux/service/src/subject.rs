@@ -4,27 +4,36 @@
 //! failed holds only if it has checked enough, which `evidence::rules` decides. And a saved case is
 //! first fitted to the machines that the test has now. `summary` assembles the report.
 
+mod simulator;
 mod summary;
 
+use crate::engine::Processes;
 use crate::engine::inputs::{MIXED_BUILDS, ShardInputs};
 use crate::evidence::error_replies::applicable_kinds;
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::{mask_saved_case, masked};
+use crate::kinds::NAME;
 use crate::narration;
+use crate::protocol::Disk;
 use crate::report;
 use crate::scenario::solo_cases::OWN_KINDS;
 use crate::scenario::sweep::{Account, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::abandon::unless_abandoned;
 use explorer::campaign::Rank;
-use explorer::subject::{Cases, Checked, Error, Export, OnEngine, SavedCase, Subject, Summary};
+use explorer::simulator::{Simulator, typed};
+use explorer::subject::{
+    Cases, Checked, Error, Export, SavedCase, Subject, Summary, usual_shrink_time,
+};
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Finding, Progress, Replay,
-    Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
+    Replayed, Report, Rerun, SeedToken, Shard, Share, Strategy, Why,
 };
+use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use world::{Faults, Seed};
@@ -45,15 +54,31 @@ struct ShardResult {
 }
 
 /// A service on its engine.
-pub struct Trials<'a> {
-    on: OnEngine<'a>,
+struct Trials<'a> {
     service: &'a Service,
+    engine: &'a Processes,
+    narrow: CaseOptions,
 }
 
-impl<'a> Trials<'a> {
-    /// Creates the subject. `narrow` has the engine from [`campaign`](crate::campaign).
-    pub fn new(service: &'a Service, narrow: CaseOptions) -> Self {
-        Self { on: OnEngine { scenario: service, narrow }, service }
+/// Passes a complete service to `work` as a subject, with the budget for its search.
+pub fn search(
+    service: Service,
+    engine: &Processes,
+    mut budget: Budget,
+    work: &mut dyn FnMut(&dyn Subject, Budget),
+) {
+    // The systematic strategy needs the heap engine.
+    if budget.strategy == Strategy::Sweep {
+        budget.strategy = Strategy::Random;
+    }
+    let service = Arc::new(service);
+    engine.set_service(&service);
+    work(&Trials { service: &service, engine, narrow: budget.narrow.clone() }, budget);
+}
+
+impl Trials<'_> {
+    fn simulator(&self) -> &dyn Simulator {
+        self
     }
 
     /// Returns the evidence of the latest campaign, and the first run's assertions and assumptions.
@@ -156,9 +181,9 @@ impl<'a> Trials<'a> {
     /// the case needs no change.
     fn fit(&self, case: &SavedCase) -> Option<(SavedCase, bool)> {
         let mut others = (1..).map_while(|skip| self.service.fit(case, skip));
-        let fails = |replay: &Replay| replay.outcome.verdict.is_violated();
+        let fails = |checked: Checked| checked.replay.outcome.verdict.is_violated();
         let failing =
-            others.find(|(case, _)| self.on.replay(case, true).is_ok_and(|replay| fails(&replay)));
+            others.find(|(case, _)| self.simulator().check(case, true, 0).is_ok_and(fails));
         failing.or_else(|| self.service.fit(case, 0))
     }
 
@@ -177,7 +202,7 @@ impl<'a> Trials<'a> {
 
 impl Subject for Trials<'_> {
     fn name(&self) -> String {
-        self.on.name()
+        self.service.name.clone()
     }
 
     fn cases(&self) -> &dyn Cases {
@@ -185,7 +210,7 @@ impl Subject for Trials<'_> {
     }
 
     fn drafts(&self, root: &Path, budget: &Budget) -> Drafts {
-        self.on.drafts(root, budget)
+        Drafts::for_campaign(root, &self.service.name, budget).on(NAME)
     }
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
@@ -209,7 +234,7 @@ impl Subject for Trials<'_> {
 
         let first = planned_after(0).map(|seeds| Budget { seeds, ..budget.clone() });
         let first = first.unwrap_or_else(|| self.resolve(budget));
-        let report = explorer::explore_while(self.service, &first, progress, &next_length);
+        let report = explorer::explore_while(self, &first, progress, &next_length);
         self.conclude(report)
     }
 
@@ -221,11 +246,9 @@ impl Subject for Trials<'_> {
     ) -> Result<(Report, String), String> {
         self.service.ledger.set_patterns(budget);
         self.service.ledger.start_shard();
-        let (share, report) =
-            explorer::explore_shard(self.service, &self.resolve(budget), shard, progress);
+        let (share, report) = explorer::explore_shard(self, &self.resolve(budget), shard, progress);
 
-        let files = self.on.narrow.engine.as_ref().map(|engine| engine.files_read());
-        let inputs = ShardInputs::new(&self.service.options, &files.unwrap_or_default());
+        let inputs = ShardInputs::new(&self.service.options, &self.engine.files_read());
         let own = ShardResult { share, entries: self.service.ledger.take(), inputs: Some(inputs) };
         let result = serde_json::to_string(&own).map_err(|error| error.to_string())?;
         self.service.ledger.restore(own.entries);
@@ -250,18 +273,17 @@ impl Subject for Trials<'_> {
         ShardInputs::check(&inputs, &self.service.options)?;
 
         self.service.ledger.restore(entries);
-        let report =
-            explorer::merge(self.service, &self.resolve(budget), &shares).map_err(|missing| {
-                let names: Vec<_> = missing.iter().map(Shard::to_string).collect();
-                format!("no complete result of shard {}", names.join(", "))
-            })?;
+        let report = explorer::merge(self, &self.resolve(budget), &shares).map_err(|missing| {
+            let names: Vec<_> = missing.iter().map(Shard::to_string).collect();
+            format!("no complete result of shard {}", names.join(", "))
+        })?;
         Ok(self.conclude(report))
     }
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
         self.service.ledger.clear();
         self.service.ledger.set_patterns(budget);
-        let mut rerun = self.on.rerun(seed, budget)?;
+        let mut rerun = self.simulator().rerun(seed, budget)?;
         self.judge(&mut rerun.report, |campaign| campaign.reasons_of_case());
         Ok(rerun)
     }
@@ -272,9 +294,8 @@ impl Subject for Trials<'_> {
         finding: &Finding,
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
-        let find_swept = || self.service.sweep.as_ref()?.swept_finding(finding);
-        let swept = unless_abandoned(find_swept).flatten();
-        self.on.explain(report, swept.as_ref().unwrap_or(finding), effort)
+        let swept = unless_abandoned(|| self.engine.with_stand_in(finding)).flatten();
+        self.simulator().explain(report, swept.as_ref().unwrap_or(finding), &self.narrow, effort)
     }
 
     /// If the number of runs is limited, the time limit is only a backstop, so that a busy host
@@ -283,12 +304,12 @@ impl Subject for Trials<'_> {
         if self.service.shrink_runs().is_some() {
             SHRINK_TIME
         } else {
-            self.on.shrink_time(is_unexpected)
+            usual_shrink_time(is_unexpected)
         }
     }
 
     fn has_slow_runs(&self) -> bool {
-        self.service.has_slow_runs()
+        self.service.runs_programs
     }
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
@@ -305,17 +326,17 @@ impl Cases for Trials<'_> {
     fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
         let case = &self.masked(case);
         if let Some(write) = self.service.missing_write(case) {
-            let mut checked = self.on.check(case, true, 0)?;
+            let mut checked = self.simulator().check(case, true, 0)?;
             checked.replay.replayed =
                 Replayed::Drifted(format!("the journey has no `{write}` any more"));
             return Ok(checked);
         }
 
         let Some((fitted, has_lost_machine)) = self.fit(case) else {
-            return self.on.check(case, once, limit);
+            return self.simulator().check(case, once, limit);
         };
         const CHANGE: &str = "the test's machines have changed since the case was saved";
-        let mut checked = self.on.check(&fitted, once, limit)?;
+        let mut checked = self.simulator().check(&fitted, once, limit)?;
         checked.replay.story.push(format!("  note     {CHANGE}"));
 
         // The pass may be due to the missing machine, and so shows no fix.
@@ -326,7 +347,7 @@ impl Cases for Trials<'_> {
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
-        let mut shrunk = self.on.shrink(&self.fitted(case), effort)?;
+        let mut shrunk = self.simulator().shrink(&self.fitted(case), effort)?;
         if let Some((shrunk, warning)) = shrunk.as_mut().zip(self.service.ledger.warning()) {
             shrunk.story.push(format!("  warning  {warning}"));
         }
@@ -334,17 +355,33 @@ impl Cases for Trials<'_> {
     }
 
     fn refit(&self, case: &SavedCase) -> Result<String, Error> {
-        self.on.refit(&self.fitted(case))
+        self.simulator().refit(&self.fitted(case))
     }
 
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
-        let run = self.on.failing_run(&self.fitted(case))?;
-        let explain = |(run, engine)| narration::explain(run, engine, self.has_slow_runs());
-        Ok(run.zip(self.on.narrow.engine.as_deref()).map(explain))
+        let run = self.simulator().failing_run(&self.fitted(case))?;
+        let branch = |case: &_, at, seed| self.engine.branch(case, at, seed).verdict;
+        Ok(run.map(|run| narration::explain(run, &branch, self.has_slow_runs())))
     }
 
-    fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {
-        self.on.export(&self.fitted(case), export)
+    fn export(&self, saved: &SavedCase, export: &Export) -> Result<String, Error> {
+        let refuse = |why: String| Error::Unsupported(format!("{}: {why}", saved.path.display()));
+        let case = self.simulator().parse(&self.fitted(saved))?;
+
+        let names = &self.space().machine_names(&case)[..case.nodes.len()];
+        let node = match &export.machine {
+            None => (names.len() == 1).then_some(0),
+            Some(machine) => names.iter().position(|name| name == machine),
+        };
+        let expected = || refuse(format!("expected --machine with one of {}", names.join(", ")));
+        let node = node.ok_or_else(expected)?;
+
+        export.check_empty()?;
+        let disk = Disk { node: NodeId(node as u16), crash: export.crash, to: export.to.clone() };
+        self.engine.export(&typed(&case), disk).map_err(refuse)?;
+
+        let when = export.crash.map_or("at the end".into(), |nth| format!("after crash {nth}"));
+        Ok(format!("wrote the files of {} {when} to {}", names[node], export.to.display()))
     }
 }
 

@@ -16,13 +16,13 @@ use crate::requests::judge::SerialJudge;
 use crate::sweep::SystemSweep;
 use crate::{command, exec, maelstrom, options, prepared, reach, shell, workload};
 use explorer::subject::{Error, Subject, ticking};
-use explorer::{Budget, CaseOptions, Verdict, signature};
+use explorer::{Budget, Verdict, signature};
 use process_pool::command::TestCommand;
 use process_pool::test_program::{ARGUMENT, Exec, Role};
+use service::Processes;
 use service::driver::Assertions;
 use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
-use service::judging::Rehearsals;
-use service::{Limits, Options, Prepared, Service, Trial, Trials};
+use service::{Limits, Options, Prepared, Service, Trial};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -133,7 +133,7 @@ impl Test {
     fn add_journey_sweep(
         &self,
         service: &mut Service,
-        engine: Arc<dyn Rehearsals>,
+        engine: Arc<Processes>,
         judge: Arc<SerialJudge>,
         budget: &Budget,
     ) {
@@ -313,13 +313,7 @@ impl test_runner::Test for Test {
         let judge = requests.map(|requests| Arc::new(SerialJudge::new(requests, allow_unchecked)));
         let first_run = || {
             let judge = judge.clone().map(|judge| judge as _);
-            service::campaign_from(
-                name,
-                &|trial| Box::pin(body(system, trial)),
-                limits,
-                disks,
-                judge,
-            )
+            service::start(name, &|trial| Box::pin(body(system, trial)), limits, disks, judge)
         };
         let (mut service, engine) =
             ticking(PROGRESS_INTERVAL, |tick| show_start(name, system, tick), first_run)?;
@@ -338,16 +332,12 @@ impl test_runner::Test for Test {
             service.expected = explorer::Expected::Violated;
         }
 
-        // The service is complete, and can now be shared with its engine and the search.
         self.outlook.count_reruns(service.reruns());
-        let service = Arc::new(service);
-        engine.set_service(&service);
 
-        let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
         // The seeds do not depend on the file's name. A copy of the file, such as one that runs a
         // release with a fix, then tries the same ones.
         let campaign = budget.campaign.or(Some(explorer::campaign_of("tribunal.toml")));
-        work(&Trials::new(&service, narrow.clone()), Budget { narrow, campaign, ..budget });
+        service::search(service, &engine, Budget { campaign, ..budget }, work);
         Ok(())
     }
 

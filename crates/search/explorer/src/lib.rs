@@ -7,10 +7,10 @@
 //! their cases.
 
 // Source layout. Each layer imports only those listed before it. The public API forces exceptions
-// in `run/engine.rs`, `case/erased.rs`, `generate/mod.rs` and `campaign/shard.rs`.
+// in `case/protocol.rs` and `generate/mod.rs`.
 //
-// - `run`: the types that describe one run, such as its scenario and the interface to its engine
-// - `case`: cases with their types erased, their runner, their TOML text, and their files
+// - `run`: the types that describe one run, such as its scenario, its options and its result
+// - `case`: cases with their types erased, their files, and the `Simulator` that runs them
 // - `generate`: cases from a seed or from a fuzzer's bytes
 // - `search`: strategies that propose the next case
 // - `shrink`: smaller cases with the same signature
@@ -61,14 +61,14 @@ pub use serde;
 pub use {
     any::Rerun,
     campaign::{Shard, Share, campaign_of, explore_shard, explore_while, merge, seed_of},
-    case::repro,
+    case::{engine, repro, simulator},
     engine::Engine,
     engines::heap::{Outcome, Record, judge, judge_recorded},
     generate::{case_of_bytes, case_of_seed},
     look::Seen,
     report::{story, why},
     repro::Repro,
-    run::{engine, look, measure, planted, scenario},
+    run::{look, measure, planted, scenario},
     search::Swept,
     shrink::{Effort, Shrunk, shrink},
     why::Why,
@@ -80,6 +80,6 @@ pub use {
     generate::seeds::{batch_of, first_batch, is_scheduled},
     html_report::printable,
     report::{invocation, json, output, unclaimed, verbosity},
-    run::{abandon, focus::Focus, logs, signature, term::Term},
+    run::{abandon, catalog_entry::CatalogEntry, focus::Focus, logs, signature, term::Term},
     triage::drafts::{self, Drafts},
 };

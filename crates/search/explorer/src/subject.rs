@@ -10,24 +10,25 @@ pub use crate::report::replayed::Checked;
 pub use crate::triage::removals::{FailingRun, Removal, Variant, Wording};
 pub use crate::triage::replay::MAX_NEIGHBORS;
 
-use crate::any::{AnyScenario, CaseSource, Counterexample, Replay, ReplayOptions, Rerun};
-use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
-use crate::case::repro::{ReproError, parse_any};
+use crate::any::{AnyScenario, CaseSource, Counterexample, Replay, Rerun};
+use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
+use crate::case::repro::{self, ReproError, parse_any};
 use crate::case::runner::Runner;
-use crate::case::text::for_engine;
+use crate::case::simulator::{AnyCase, Protocol, Simulator};
 use crate::generate::CaseOptions;
 use crate::page::Inside;
+use crate::report::describe::describe_single;
 use crate::report::why::Why;
-use crate::run::engine::{Disk, Engine};
 use crate::shrink::Effort;
 use crate::triage::drafts::Drafts;
+use crate::triage::exhibit::{exhibit_case, exhibit_source};
+use crate::triage::refit::refit;
 use crate::triage::replay;
 use checkers::Anomaly;
-use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
+use std::sync::PoisonError;
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 const NO_SHARDS: &str = "this test cannot be divided into shards";
@@ -47,7 +48,7 @@ impl SavedCase {
     /// # Errors
     /// If the file cannot be read, or is not text.
     pub fn read(path: &Path) -> Result<Self, ReproError> {
-        Ok(Self { path: path.to_owned(), text: crate::case::repro::read(path)? })
+        Ok(Self { path: path.to_owned(), text: repro::read(path)? })
     }
 }
 
@@ -180,7 +181,7 @@ pub trait Subject: Sync {
 
     /// Returns the time limit for shrinking in a test. An expected failure gets less time.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
-        if is_unexpected { Effort::default().time } else { Duration::from_secs(10) }
+        usual_shrink_time(is_unexpected)
     }
 
     /// Returns whether its cases run programs, and so take long.
@@ -192,6 +193,11 @@ pub trait Subject: Sync {
     fn summary(&self, _report: &Report, _failure: Option<&Counterexample>) -> Summary {
         Summary::default()
     }
+}
+
+/// Returns the default of [`Subject::shrink_time`].
+pub fn usual_shrink_time(is_unexpected: bool) -> Duration {
+    if is_unexpected { Effort::default().time } else { Duration::from_secs(10) }
 }
 
 /// The end of a test's report.
@@ -262,77 +268,38 @@ pub struct OnEngine<'a> {
 }
 
 impl OnEngine<'_> {
-    fn engine(&self) -> Option<&Arc<dyn Engine>> {
-        self.narrow.engine.as_ref()
-    }
-
-    /// Records the run of a saved case, in order to explain it. Returns `None` if it does not fail.
-    ///
-    /// # Errors
-    /// If the case is not one of this scenario.
-    pub fn failing_run(&self, saved: &SavedCase) -> Result<Option<FailingRun<'_>>, Error> {
-        let scenario = self.scenario.erased();
-        let case = parse_any(scenario, &saved.path, &saved.text)?.case;
-        Ok(FailingRun::record(Runner::new(scenario, self.engine()).with_logs(), case))
+    fn protocol(&self) -> Protocol<'_> {
+        self.scenario.on(self.narrow.engine.as_ref())
     }
 }
 
 impl Cases for OnEngine<'_> {
-    fn replay(&self, SavedCase { path, text }: &SavedCase, once: bool) -> Result<Replay, Error> {
-        let options = ReplayOptions { engine: self.engine(), once, max_steps: None };
-        Ok(self.scenario.replay(path, text, options)?)
-    }
-
-    fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
-        let runner = Runner::new(self.scenario.erased(), self.engine());
-        Ok(replay::check(runner, &case.path, &case.text, !once, limit)?)
+    fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error> {
+        Ok(<dyn Simulator>::check(&self.protocol(), case, once, 0)?.replay)
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
-        Ok(self.scenario.shrink(self.engine(), &case.path, &case.text, effort)?)
+        <dyn Simulator>::shrink(&self.protocol(), case, effort)
     }
 
     fn refit(&self, case: &SavedCase) -> Result<String, Error> {
-        Ok(self.scenario.refit(self.engine(), &case.path, &case.text)?)
+        <dyn Simulator>::refit(&self.protocol(), case)
     }
 
-    fn export(
-        &self,
-        SavedCase { path, text }: &SavedCase,
-        export: &Export,
-    ) -> Result<String, Error> {
-        let refuse = |why: String| Error::Unsupported(format!("{}: {why}", path.display()));
-        let engine = self.engine().filter(|engine| engine.properties().exports_disks);
-        let engine = engine
-            .ok_or_else(|| refuse("expected the case of a store, a service or a system".into()))?;
-
-        let scenario = self.scenario.erased();
-        let case = parse_any(scenario, path, text)?.case;
-        let names = &scenario.machine_names(&case)[..case.nodes.len()];
-        let node = match &export.machine {
-            None => (names.len() == 1).then_some(0),
-            Some(machine) => names.iter().position(|name| name == machine),
-        };
-        let expected = || refuse(format!("expected --machine with one of {}", names.join(", ")));
-        let node = node.ok_or_else(expected)?;
-
-        export.check_empty()?;
-        let disk = Disk { node: NodeId(node as u16), crash: export.crash, to: export.to.clone() };
-        engine.export(&for_engine(scenario, &case).map_err(refuse)?, &disk).map_err(refuse)?;
-
-        let when = export.crash.map_or("at the end".into(), |nth| format!("after crash {nth}"));
-        Ok(format!("wrote the files of {} {when} to {}", names[node], export.to.display()))
+    fn export(&self, case: &SavedCase, _: &Export) -> Result<String, Error> {
+        let expected = "expected the case of a store, a service or a system";
+        Err(Error::Unsupported(format!("{}: {expected}", case.path.display())))
     }
 
     fn inside(&self, case: &SavedCase) -> Inside {
-        match self.engine() {
+        match self.narrow.engine {
             None => Inside::of(self.scenario, &case.path, &case.text),
             Some(_) => Inside::default(),
         }
     }
 
     fn why(&self, SavedCase { path, text }: &SavedCase) -> Result<Option<Why>, Error> {
-        if let Some(engine) = self.engine() {
+        if let Some(engine) = &self.narrow.engine {
             return Err(Error::Unsupported(format!(
                 "{} runs on {}: `why` works for the heap engine, services and stores",
                 path.display(),
@@ -370,15 +337,73 @@ impl Subject for OnEngine<'_> {
         finding: &Finding,
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
-        // On other engines each livelocked run lasts until its deadline, too slow to shrink.
-        let is_too_slow = self.engine().is_some() && finding.anomaly.class == "livelock";
+        <dyn Simulator>::explain(&self.protocol(), report, finding, &self.narrow, effort)
+    }
+}
+
+/// The methods of [`Subject`] and [`Cases`] that work alike for every simulator.
+#[expect(missing_docs, reason = "those traits document them")]
+impl dyn Simulator + '_ {
+    pub fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
+        let single = campaign::run_seed(self, seed, budget)?;
+        Ok(describe_single(budget.narrow.runner(self), single, &seed.flags(&budget.narrow)))
+    }
+
+    pub fn explain(
+        &self,
+        report: &Report,
+        finding: &Finding,
+        narrow: &CaseOptions,
+        effort: Option<&Effort>,
+    ) -> Result<Option<Counterexample>, Broken> {
+        // On other engines than `heap`, each livelocked run lasts until its deadline, which is too
+        // slow to shrink.
+        let properties = self.properties();
+        let is_too_slow = properties.engine.is_some() && finding.anomaly.class == "livelock";
         let effort = if is_too_slow { None } else { effort };
 
         let source = CaseSource::Finding(finding, report.token(finding));
-        match self.scenario.exhibit(source, &self.narrow, effort) {
+        match exhibit_source(self, source, narrow, effort) {
             // On a nondeterministic engine, a failure that does not repeat is no defect.
-            Err(_) if self.engine().is_some_and(|engine| !engine.is_deterministic()) => Ok(None),
+            Err(_) if !properties.is_deterministic => Ok(None),
             result => result,
         }
+    }
+
+    pub fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
+        Ok(replay::check(Runner::new(self), &case.path, &case.text, !once, limit)?)
+    }
+
+    pub fn shrink(
+        &self,
+        SavedCase { path, text }: &SavedCase,
+        effort: &Effort,
+    ) -> Result<Option<Counterexample>, Error> {
+        let saved = parse_any(self.space(), path, text)?;
+        let exhibit = exhibit_case(Runner::new(self), saved.case, Some(effort));
+        let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
+
+        // Keep the saved seed only if the run is unchanged. Otherwise the seed may no longer find
+        // the failure.
+        Ok(exhibit.map_err(invalid)?.map(|exhibit| match repro::origin(text) {
+            Some(flags) if repro::hex(exhibit.digest) == saved.digest => {
+                exhibit.with_origin(&flags)
+            }
+            _ => exhibit,
+        }))
+    }
+
+    pub fn refit(&self, case: &SavedCase) -> Result<String, Error> {
+        Ok(refit(Runner::new(self), &case.path, &case.text)?)
+    }
+
+    /// Reads a saved case.
+    pub fn parse(&self, saved: &SavedCase) -> Result<AnyCase, Error> {
+        Ok(parse_any(self.space(), &saved.path, &saved.text)?.case)
+    }
+
+    /// Records the run of a saved case, in order to explain it. Returns `None` if it does not fail.
+    pub fn failing_run(&self, saved: &SavedCase) -> Result<Option<FailingRun<'_>>, Error> {
+        Ok(FailingRun::record(Runner::new(self).with_logs(), self.parse(saved)?))
     }
 }

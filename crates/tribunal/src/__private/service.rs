@@ -1,9 +1,9 @@
 //! Runs the test of a service or a program.
 
 use explorer::subject::{Error, Subject};
-use explorer::{Budget, CaseOptions, Engine, Expected, Verdict, signature};
+use explorer::{Budget, Expected, Verdict, signature};
 use process_pool::test_program::Role;
-use service::{Body, Judgement, Limits, Options, Service, Trial, Trials};
+use service::{Body, Judgement, Limits, Options, Processes, Service, Trial};
 use std::future::Future;
 use std::io;
 use std::path::Path;
@@ -84,12 +84,12 @@ impl ServiceTest<'_> {
         &self,
         loud: bool,
         chosen: Option<Faults>,
-    ) -> Result<(Service, Arc<dyn Engine>), Error> {
+    ) -> Result<(Service, Arc<Processes>), Error> {
         let Self { test, body, .. } = *self;
         let strace = test_runner::overrides::strace();
         let deadline = Duration::from_secs(test.deadline_s);
         let limits = Limits { deadline, loud, strace, unlisted_faults: None };
-        let (mut service, engine) = service::campaign(test.name, body, limits)?;
+        let (mut service, engine) = service::start(test.name, body, limits, None, None)?;
         let refuse = |why| Error::Unsupported(format!("{}: {why}", test.name));
         service.choose_faults(test.faults, chosen).map_err(refuse)?;
         service.calls = test.calls;
@@ -136,8 +136,7 @@ impl test_runner::Test for ServiceTest<'_> {
             )));
         }
         let (service, engine) = self.declare(loud, budget.narrow.faults)?;
-        let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
-        work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
+        service::search(service, &engine, budget, work);
         Ok(())
     }
 

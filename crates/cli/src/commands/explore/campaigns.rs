@@ -220,7 +220,12 @@ impl<'a> Campaigns<'a> {
             let Some(shard) = arguments.shard else {
                 return Searched::new(scenario.explore(budget, progress));
             };
-            let (share, report) = explorer::explore_shard(scenario, budget, shard, progress);
+            let (share, report) = explorer::explore_shard(
+                &scenario.on(budget.narrow.engine.as_ref()),
+                budget,
+                shard,
+                progress,
+            );
             Searched { share: Some(share), ..Searched::new(report) }
         }))
     }

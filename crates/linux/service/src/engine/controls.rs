@@ -8,11 +8,10 @@ use super::processes::{Processes, hash};
 use crate::kinds::ALL_KINDS;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
 use crate::scenario::config::Config;
-use crate::scenario::text::parse_case;
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{ServiceCase, scenes, starts};
 use history::requests::Serial;
-use world::{Call, FaultKind, Faults};
+use world::{FaultKind, Faults};
 
 /// The most controls to remember.
 const MAX_CONTROLS: usize = 1000;
@@ -20,7 +19,7 @@ const MAX_CONTROLS: usize = 1000;
 /// What tells the cached controls apart.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct ControlKey {
-    /// The hash of the case's text.
+    /// The hash of the case.
     case: u64,
     serial: Option<Serial>,
     is_patient: bool,
@@ -64,9 +63,8 @@ impl Processes {
     }
 
     /// Returns why a run that holds has checked nothing, if so. Implements `Traced::unchecked`.
-    pub(super) fn why_vacuous(&self, text: &str, ran: &Ran) -> Option<String> {
-        let case = parse_case(text).ok()?;
-        let request = self.request(text, Course::Planned, Detail::Outcome);
+    pub(super) fn why_vacuous(&self, case: &ServiceCase, ran: &Ran) -> Option<String> {
+        let request = self.request(case, Course::Planned, Detail::Outcome);
         let (operations, _) = ran.outcome.operations;
         if !ran.outcome.verdict.holds() || operations == 0 {
             return None;
@@ -125,7 +123,7 @@ pub(super) fn request_without(
     }
 
     Request {
-        case: toml::to_string(&case).expect("a case that was read from TOML"),
+        case,
         course: Course::Planned,
         attempt: Attempt { omitted, ..Attempt::default() },
         detail: Detail::Outcome,
@@ -137,17 +135,9 @@ pub(super) fn request_without(
 
 /// Returns a request's case, with the calls and faults that the scheduler has chosen.
 pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
-    let mut case = parse_case(&request.case).ok()?;
-    if let Some(scheduled) = ran.scheduled.clone() {
-        // A scheduled call names its operation by an index into the planned calls.
-        let call = |Call { id, at, client, to, op }: Call<usize>| {
-            Some(Call { id, at, client, to, op: case.calls.get(op)?.op.clone() })
-        };
-        case.calls = scheduled.calls.into_iter().map(call).collect::<Option<_>>()?;
-        case.heal_at = scheduled.heal_at;
-        case.end_at = scheduled.end_at;
-        case.network = scheduled.network;
-        case.faults = scheduled.faults;
+    let case = request.case.clone();
+    match ran.scheduled.clone() {
+        Some(scheduled) => scheduled.apply(case),
+        None => Some(case),
     }
-    Some(case)
 }

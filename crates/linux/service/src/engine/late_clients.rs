@@ -9,11 +9,10 @@
 //! only. A *cold* run, which uses no snapshot, is abandoned and repeated in the same way, so the
 //! result still depends on the case alone.
 
-use super::processes::{Processes, ask, hash};
+use super::processes::{Processes, ask, hash_bytes};
 use crate::job::Job;
 use crate::protocol::{Attempt, Course, Ran, Request, Shown};
 use crate::scenario::starts;
-use crate::scenario::text::parse_case;
 use process_pool::Pool;
 use process_pool::test_program::TestProgram;
 use std::process::Stdio;
@@ -44,7 +43,7 @@ impl Processes {
     /// Returns whether a run with the same start has been abandoned. If so, the caller can skip the
     /// first attempt, which would be abandoned too.
     fn is_known_late(&self, request: &Request) -> bool {
-        // Most tests have no such start, and need not parse the case.
+        // Most tests have no such start, and need not hash the case.
         if self.memory().late_starts.is_empty() {
             return false;
         }
@@ -60,7 +59,7 @@ pub(super) fn are_needed(name: &str, job: &Job) -> Result<bool, String> {
     }
 
     let request = Request {
-        case: toml::to_string(&job.case).map_err(|error| error.to_string())?,
+        case: job.case.clone(),
         course: job.course,
         attempt: Attempt { only_starts: true, ..Attempt::default() },
         deadline: PROBE_DEADLINE,
@@ -76,8 +75,8 @@ pub(super) fn are_needed(name: &str, job: &Job) -> Result<bool, String> {
 
 /// Hashes all that a shared start depends on: the case's prefix, and each client's number of calls.
 fn start_key(request: &Request) -> Option<u64> {
-    let case = parse_case(&request.case).ok()?;
-    let prefix = starts::prefix(&case)?;
+    let case = &request.case;
+    let prefix = starts::prefix(case)?;
 
     // A scheduled run ignores the case's calls, and gives each client the largest number of calls.
     // So the calls are not part of its key.
@@ -85,5 +84,5 @@ fn start_key(request: &Request) -> Option<u64> {
     callers.sort_unstable();
     let callers = (!matches!(request.course, Course::Scheduled(..))).then_some(callers);
 
-    Some(hash(&format!("{prefix:?} {callers:?}")))
+    Some(hash_bytes(format!("{prefix:?} {callers:?}").as_bytes()))
 }

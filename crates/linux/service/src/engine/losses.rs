@@ -36,7 +36,6 @@ impl Processes {
             Course::Scheduled(..) => Course::Planned,
             course => course,
         };
-        let case = toml::to_string(&case).expect("a case that was read from TOML");
         let intact = self.run(Request { case, course, ..request.clone() });
         match &intact.outcome.verdict {
             Verdict::Holds => {}

@@ -2,21 +2,22 @@
 //! a new process, forked from a fork server that runs the same test binary.
 //!
 //! This file has the entry points, which start an engine or run one saved case in this process.
-//! `processes` sends runs to the fork servers, and `interface` offers them to `explorer`.
+//! `processes` sends runs to the fork servers, and `purposes` chooses the kind of run.
 
 mod controls;
 pub(crate) mod inputs;
-mod interface;
 mod late_clients;
 mod liveness;
 mod losses;
 mod prepare;
 mod processes;
+mod purposes;
 pub(crate) mod requests;
 mod reruns;
 mod server;
 
 pub use prepare::prepare;
+pub use processes::Processes;
 pub use server::answer;
 
 use crate::execution;
@@ -24,16 +25,15 @@ use crate::job::{Job, REPORT_TIME};
 use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Shown};
 use crate::scenario::races::Plan;
-use crate::scenario::{AnyService, FirstRun};
+use crate::scenario::{self, FirstRun};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
-use explorer::Engine;
-use explorer::subject::Error;
+use explorer::subject::{Error, SavedCase};
 use process_pool::Pool;
 use process_pool::command::PROXY_VARIABLES;
 use process_pool::test_program::{Role, TestProgram, outputs};
-use processes::{Mode, Pools, Processes};
-use requests::judging::{Judge, Rehearsals};
+use processes::{Mode, Pools};
+use requests::judging::Judge;
 use std::hash::{Hash as _, Hasher as _};
 use std::io::Read as _;
 use std::path::Path;
@@ -68,30 +68,18 @@ pub struct Limits {
     pub unlisted_faults: Option<Faults>,
 }
 
-/// Returns the service that a test's body declares, and the engine for its cases.
+/// Returns the service that a test's body declares, and the engine for its cases. A system passes
+/// the result of [`prepare()`], and the judge of its `[requests]`.
 ///
 /// # Errors
 /// If the body never starts its clients, or `TRIBUNAL_SNAPSHOTS` is invalid.
-pub fn campaign(
-    name: &str,
-    body: Body<'_>,
-    limits: Limits,
-) -> Result<(Service, Arc<dyn Engine>), Error> {
-    let (service, engine) = campaign_from(name, body, limits, None, None)?;
-    Ok((service, engine))
-}
-
-/// Like [`campaign`], with the result of [`prepare()`] and the judge of `[requests]`.
-///
-/// # Errors
-/// As for [`campaign`].
-pub fn campaign_from(
+pub fn start(
     name: &str,
     body: Body<'_>,
     mut limits: Limits,
     prepared: Option<(Prepared, Vec<u8>)>,
     judge: Option<Arc<dyn Judge>>,
-) -> Result<(Service, Arc<dyn Rehearsals>), Error> {
+) -> Result<(Service, Arc<Processes>), Error> {
     let mut options = options::current();
     let mut preparation = FirstRun::default();
     if let Some((Prepared { names, run, .. }, disks)) = prepared {
@@ -139,10 +127,8 @@ pub fn campaign_from(
     // the plan gets access to the engine.
     if service.has_only_tester() {
         let engine = engine.clone();
-        service.plan = Some(Plan::new(move |case| {
-            let text = toml::to_string(case).unwrap_or_default();
-            engine.run_cold(&text, Detail::Data).insight.survey
-        }));
+        let survey = move |case: &_| engine.run_cold(case, Detail::Data).insight.survey;
+        service.plan = Some(Plan::new(survey));
     }
     Ok((service, engine))
 }
@@ -273,8 +259,8 @@ fn run_here(
     (Prepared { names, run, .. }, disks): (Prepared, Vec<u8>),
     shown: Shown,
 ) -> Result<Verdict, String> {
-    let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
-    let saved = explorer::repro::parse(&AnyService, path, &text);
+    let saved = SavedCase::read(path).map_err(|error| error.to_string())?;
+    let saved = scenario::parse(&saved);
     let saved = saved.map_err(|error| error.to_string())?;
 
     execution::import_disks(names, &disks)?;

@@ -25,8 +25,7 @@ use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::execution::masked;
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::options::Options;
-use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
-use crate::scenario::text::parse_case;
+use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots, exact};
 use crate::scenario::{ServiceCase, scenes, starts, sweep};
 use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
@@ -93,7 +92,7 @@ pub(super) struct Pools {
 
 /// The engine for services.
 #[derive(Debug)]
-pub(super) struct Processes {
+pub struct Processes {
     pub(super) options: Options,
     pub(super) workload: Workload,
     pub(super) limits: Limits,
@@ -116,7 +115,7 @@ pub(super) struct Processes {
     memory: Mutex<Memory>,
 }
 
-/// What the engine remembers of earlier runs. Cases are known by the hashes of their texts.
+/// What the engine remembers of earlier runs. Cases are known by their hashes.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     mode: Mode,
@@ -136,7 +135,7 @@ pub(super) struct Memory {
     pub(super) files_read: BTreeSet<String>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
-    /// The run to reuse for the report, if the command runs and shows a single case.
+    /// The scheduled run to reuse for the report, if the command runs and shows a single case.
     pub(super) shown: Option<Ran>,
     /// The keys of the shared starts that need late clients: see `late_clients`.
     pub(super) late_starts: BTreeSet<u64>,
@@ -180,9 +179,16 @@ impl Memory {
     }
 }
 
-pub(super) fn hash(case: &str) -> u64 {
+/// Returns the key under which the engine remembers a case.
+pub(super) fn hash(case: &ServiceCase) -> u64 {
+    let mut json = serde_json::Serializer::new(Vec::new());
+    exact::serialize(case, &mut json).expect("a case has only strings as keys");
+    hash_bytes(&json.into_inner())
+}
+
+pub(super) fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut digest = Digest::default();
-    digest.write(case.as_bytes());
+    digest.write(bytes);
     digest.value()
 }
 
@@ -295,29 +301,33 @@ impl Processes {
     }
 
     /// Returns the request for a cold run.
-    pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
-        let case = case.to_owned();
+    pub(super) fn request(&self, case: &ServiceCase, course: Course, detail: Detail) -> Request {
+        let case = case.clone();
         let deadline = self.limits.deadline;
         let shown = Shown::default();
         let attempt = Attempt::default();
         Request { case, course, attempt, deadline, detail, snapshots: None, logs: false, shown }
     }
 
+    /// Returns the request for a run from the snapshot of the case's start, if it can have one.
+    pub(super) fn warm_request(&self, case: &ServiceCase, detail: Detail) -> Request {
+        let snapshots = self.may_be_warm(case).then_some(Snapshots::Start);
+        Request { snapshots, ..self.request(case, Course::Planned, detail) }
+    }
+
     /// Runs a case from its beginning.
-    pub(super) fn run_cold(&self, case: &str, detail: Detail) -> Ran {
+    pub(super) fn run_cold(&self, case: &ServiceCase, detail: Detail) -> Ran {
         self.run(self.request(case, Course::Planned, detail))
     }
 
     /// Runs a case that a search has generated, from the snapshot of its start if possible.
-    pub(super) fn run_drawn(&self, case: &str, course: Course) -> Ran {
-        let snapshots = self.with_start(case).map(|_| Snapshots::Start);
-        self.run(Request { snapshots, ..self.request(case, course, Detail::Outcome) })
+    pub(super) fn run_drawn(&self, case: &ServiceCase, course: Course) -> Ran {
+        self.run(Request { course, ..self.warm_request(case, Detail::Outcome) })
     }
 
     /// Runs a variant of a failing case, and keeps snapshots of the part that both have in common.
-    pub(super) fn run_variant(&self, text: &str, course: Course, detail: Detail) -> Ran {
-        let case = self.with_start(text);
-        let divergence = |case| match &self.memory().failing {
+    pub(super) fn run_variant(&self, case: &ServiceCase, course: Course, detail: Detail) -> Ran {
+        let divergence = || match &self.memory().failing {
             Some(failing) => nanos(starts::divergence(failing, case)),
             None => u64::MAX,
         };
@@ -325,29 +335,35 @@ impl Processes {
         // Snapshots are useful only up to the time at which this run diverges from the failing one.
         let until = match course {
             Course::Branched(at, _) => self.allows_snapshots().then_some(at),
-            _ => case.as_ref().map(divergence),
+            _ => self.may_be_warm(case).then(divergence),
         };
         let snapshots = until.map(Snapshots::Until);
 
-        let ran = self.run(Request { snapshots, ..self.request(text, course, detail) });
+        let ran = self.run(Request { snapshots, ..self.request(case, course, detail) });
         if ran.outcome.verdict.is_violated() && course == Course::Planned {
-            self.memory().failing = case;
+            let failing = self.may_be_warm(case).then(|| case.clone());
+            self.memory().failing = failing;
         }
 
         // A halt may be due to a busy host, so it is not remembered.
         if course == Course::Planned && !matches!(ran.outcome.verdict, Verdict::Unknown(_)) {
-            self.memory().outcomes.insert(hash(text), ran.outcome.clone());
+            self.memory().outcomes.insert(hash(case), ran.outcome.clone());
         }
         ran
     }
 
     /// Returns the outcome of an earlier call of [`run_variant`](Self::run_variant).
-    pub(super) fn known_outcome(&self, case: &str) -> Option<Outcome> {
+    pub(super) fn known_outcome(&self, case: &ServiceCase) -> Option<Outcome> {
         self.memory().outcomes.get(&hash(case)).cloned()
     }
 
     /// Returns a recent failing run of this case with this detail, or else calls `run`.
-    pub(super) fn recorded(&self, case: &str, detail: Detail, run: impl FnOnce() -> Ran) -> Ran {
+    pub(super) fn recorded(
+        &self,
+        case: &ServiceCase,
+        detail: Detail,
+        run: impl FnOnce() -> Ran,
+    ) -> Ran {
         let case_hash = hash(case);
         let is_same = |known: &&RecordedRun| known.case_hash == case_hash && known.detail == detail;
         if let Some(known) = self.memory().records.iter().find(is_same) {
@@ -364,7 +380,7 @@ impl Processes {
     }
 
     /// Returns the host's path of each file that a case's programs read.
-    pub(super) fn input_paths(&self, case: &str) -> BTreeMap<String, String> {
+    pub(super) fn input_paths(&self, case: &ServiceCase) -> BTreeMap<String, String> {
         let latest = self.memory().inputs.clone();
         match latest {
             Some(inputs) if inputs.case_hash == hash(case) => inputs.paths,
@@ -376,18 +392,15 @@ impl Processes {
         self.shares_starts && self.memory().mode != Mode::Off
     }
 
-    /// Parses a case if snapshots are allowed and it has a shared start. Otherwise returns `None`.
-    pub(super) fn with_start(&self, case: &str) -> Option<ServiceCase> {
-        if !self.allows_snapshots() {
-            return None;
-        }
-        parse_case(case).ok().filter(|case| starts::of(case).is_some())
+    /// Returns whether snapshots are allowed, and a case has a shared start.
+    fn may_be_warm(&self, case: &ServiceCase) -> bool {
+        self.allows_snapshots() && starts::of(case).is_some()
     }
 
     /// Returns whether a case's warm run differs from its cold one, and stops using snapshots if
     /// so.
-    pub(super) fn audit(&self, case: &str) -> bool {
-        if self.with_start(case).is_none() {
+    pub(crate) fn audit(&self, case: &ServiceCase) -> bool {
+        if !self.may_be_warm(case) {
             return false;
         }
         let warm = self.known_outcome(case);
@@ -415,7 +428,7 @@ impl Processes {
             return None;
         }
 
-        let seed = parse_case(&cold.case).ok()?.seed;
+        let seed = cold.case.seed;
         self.disable_snapshots(format!(
             "a run of seed {seed} from a snapshot differed from its cold run. The test went on \
              without snapshots. Unless its Rust code depends on heap addresses, this is a bug in \
@@ -433,9 +446,9 @@ impl Processes {
 
     /// Returns the fork servers for a case's start. Each keeps only one start, so starts that
     /// alternate would otherwise boot the machines every time.
-    fn warm_pool(&self, case: &str) -> &Pool {
-        let Some(usual) = self.usual_start else { return &self.pools.warm };
-        let Some(case) = self.with_start(case) else { return &self.pools.warm };
+    fn warm_pool(&self, case: &ServiceCase) -> &Pool {
+        let usual = self.usual_start.filter(|_| self.may_be_warm(case));
+        let Some(usual) = usual else { return &self.pools.warm };
 
         let settings = &case.settings;
         if settings.date_delay_s.is_some() {
@@ -479,9 +492,8 @@ impl Processes {
 
     /// Returns the final result of a request, after any further runs that its verdict needs.
     pub(super) fn run(&self, request: Request) -> Ran {
-        let case = if self.options.has_sweep { parse_case(&request.case).ok() } else { None };
-        let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
-            Some((judge, case)) => self.run_judged(judge, &request, case),
+        let mut ran = match self.judge.as_deref() {
+            Some(judge) => self.run_judged(judge, &request),
             None if self.options.client_kind.is_system() => {
                 self.check_recovery(&request, self.run_once(request.clone()))
             }
@@ -490,9 +502,9 @@ impl Processes {
 
         ran = self.check_replacement(&request, ran);
 
-        if let Some(case) = &case {
-            add_sweep_facts(case, &mut ran);
-            describe_faults(case, &mut ran);
+        if self.options.has_sweep {
+            add_sweep_facts(&request.case, &mut ran);
+            describe_faults(&request.case, &mut ran);
         }
         if let Some(message) = message_of(&mut ran.outcome.verdict) {
             *message += &suspects(&ran.evidence.facts);

@@ -5,7 +5,9 @@
 //! Runs are too expensive for statistics, so this first tries the moment of the last fault, and
 //! bisects only if that is wrong.
 
-use explorer::Engine;
+use crate::scenario::ServiceCase;
+use checkers::Verdict;
+use explorer::simulator::typed;
 use explorer::subject::FailingRun;
 use explorer::why::{Futures, Turning, last_fault};
 use std::collections::BTreeMap;
@@ -22,11 +24,14 @@ const FEW_CONTINUATIONS: u32 = 4;
 /// point sooner.
 const GUESSES: [usize; 3] = [1, 0, 2];
 
+/// Runs a case up to a time in nanoseconds, and from there with another seed.
+pub(crate) type Branch<'a> = &'a dyn Fn(&ServiceCase, u64, u64) -> Verdict;
+
 /// Runs the continuations of a failing run, each at most once.
 pub(super) struct Continuations<'a> {
     run: &'a FailingRun<'a>,
-    engine: &'a dyn Engine,
-    case: String,
+    branch: Branch<'a>,
+    case: ServiceCase,
     is_slow: bool,
     /// The time of each branch point. A run can branch only between events with different times.
     times: Vec<u64>,
@@ -35,17 +40,12 @@ pub(super) struct Continuations<'a> {
 }
 
 impl<'a> Continuations<'a> {
-    /// Returns `None` if the run's case cannot be written for the engine.
-    pub(super) fn new(
-        run: &'a FailingRun<'a>,
-        engine: &'a dyn Engine,
-        is_slow: bool,
-    ) -> Option<Self> {
+    pub(super) fn new(run: &'a FailingRun<'a>, branch: Branch<'a>, is_slow: bool) -> Self {
         let mut times = vec![0];
         times.extend(run.events.iter().map(|event| event.at + 1));
         times.dedup();
 
-        Some(Self { run, engine, case: run.case_text()?, is_slow, times, known: BTreeMap::new() })
+        Self { run, branch, case: typed(&run.case), is_slow, times, known: BTreeMap::new() }
     }
 
     /// Returns the results at the two adjacent branch points where the search ends.
@@ -102,8 +102,8 @@ impl<'a> Continuations<'a> {
 
     fn fails(&mut self, point: usize, number: u32) -> bool {
         *self.known.entry((point, number)).or_insert_with(|| {
-            let seed = node::mix(self.run.seed().0, number.into());
-            self.run.recurs_in(&self.engine.branch(&self.case, self.times[point], seed).verdict)
+            let seed = node::mix(self.case.seed.0, number.into());
+            self.run.recurs_in(&(self.branch)(&self.case, self.times[point], seed))
         })
     }
 }

@@ -3,11 +3,11 @@
 //! It runs the case without each of its parts, as for a protocol. But runs are expensive here, so
 //! it tries no milder faults, and records only one of the passing runs.
 
-use super::certainty::Continuations;
+use super::certainty::{Branch, Continuations};
+use explorer::Why;
 use explorer::story::parts::{clip, time};
 use explorer::subject::{FailingRun, Removal, Wording};
 use explorer::why::Nearest;
-use explorer::{Engine, Why};
 use history::sort::SortIndirectly as _;
 use world::{Edge, EventKind, Fault, Origin, Place, TraceEvent};
 
@@ -17,15 +17,14 @@ const AT_ONCE: u64 = 20_000;
 const ACTION_WIDTH: usize = 100;
 
 /// Explains a failing run. `is_slow` says whether its case runs programs.
-pub(crate) fn explain(run: FailingRun<'_>, engine: &dyn Engine, is_slow: bool) -> Why {
+pub(crate) fn explain(run: FailingRun<'_>, branch: Branch<'_>, is_slow: bool) -> Why {
     let mut removals = run.removals(&ServiceWording);
     let nearest = nearest(&run, &removals);
 
     removals.sort_dyn_by_key(|removal| removal.start.unwrap_or(usize::MAX));
     let parts = removals.into_iter().map(|removal| removal.part).collect();
 
-    let continuations = Continuations::new(&run, engine, is_slow);
-    let (futures, turning) = continuations.map(Continuations::bisect).unwrap_or_default();
+    let (futures, turning) = Continuations::new(&run, branch, is_slow).bisect();
 
     let FailingRun { anomaly, events, names, .. } = run;
     Why { anomaly, parts, nearest, futures, turning, events, names }

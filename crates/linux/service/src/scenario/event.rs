@@ -2,6 +2,7 @@
 
 use super::anchors::Insight;
 use super::config::{Firing, LostWrite, Preemption};
+use crate::evidence::Evidence;
 use explorer::engine::{Meaning, Traced};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ pub(crate) type Payloads = BTreeMap<usize, EventData>;
 pub(crate) struct RunData {
     pub(crate) payloads: Payloads,
     pub(crate) insight: Insight,
+    pub(crate) evidence: Evidence,
 }
 
 impl EventData {

@@ -1,6 +1,6 @@
 //! Fits a saved case to a test whose machines have changed since.
 
-use super::{AnyService, Config, Name, Service, ServiceCase};
+use super::{Config, Name, Service, ServiceCase};
 use explorer::repro;
 use explorer::shrink::edit::{depends_on, remove_from, renumber};
 use explorer::subject::SavedCase;
@@ -11,7 +11,7 @@ impl Service {
     /// was renamed or removed. Returns `None` if it needs no change, or cannot be read. The first
     /// `skip` new machines do not stand for an old one.
     pub(crate) fn fit(&self, saved: &SavedCase, skip: usize) -> Option<(SavedCase, bool)> {
-        let mut repro = repro::parse(&AnyService, &saved.path, &saved.text).ok()?;
+        let mut repro = super::parse(saved).ok()?;
         let old = repro.case.nodes.clone();
         let mut names = Vec::new();
         for group in &self.groups {

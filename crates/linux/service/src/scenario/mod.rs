@@ -1,8 +1,7 @@
-//! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
+//! A service, as its test declares it, and the cases that it can have.
 //!
-//! A [`Service`] is what a test's body has declared. `explorer` generates a generic case for it,
-//! and the submodules then add what only services have, such as preemptions and faults on
-//! connections.
+//! `explorer` draws a generic case for a [`Service`]. The submodules then add what only services
+//! have, such as preemptions and faults on connections.
 
 pub(crate) mod anchors;
 pub(crate) mod config;
@@ -14,65 +13,39 @@ pub(crate) mod programs;
 pub(crate) mod races;
 pub(crate) mod roles;
 pub mod scenes;
-mod shrink;
+pub(crate) mod shrink;
 pub(crate) mod solo_cases;
+mod space;
 mod spared;
 pub(crate) mod starts;
 pub mod sweep;
-pub(crate) mod text;
 pub(crate) mod timing;
 pub(crate) mod tours;
 pub(crate) mod variations;
 pub(crate) mod vary;
 
 pub use config::{Config, Name};
+pub(crate) use space::parse;
 pub use spared::{SHARED_KINDS, machine_kinds};
 
 use crate::evidence::{Fact, Ledger, Variation};
 use crate::kinds::{AIMED_KINDS, NAME_FAULTS};
 use crate::options::Options;
-use crate::sequence;
 use crate::workload::Workload;
-use checkers::{Anomaly, Verdict};
-use explorer::Data;
+use checkers::Anomaly;
 use explorer::engine::{Brief, Traced};
-use explorer::scenario::{Candidates, Pass};
-use explorer::{Expected, Run, Scenario, Shape};
-use node::{Cx, Node, NodeId, RequestId};
-use proptest::strategy::{Just, Strategy};
+use explorer::{Data, Expected};
+use node::NodeId;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
-use world::{Case, FaultKind, Faults, Kind, Seed};
+use world::{Case, FaultKind, Faults, Seed};
 
 /// The default limit on the runs that shrink a failure in a test with programs.
 const SHRINK_RUNS: u64 = 150;
 /// The scheduler needs this many calls for one round of faults.
 const MIN_SCHEDULED_CALLS: u16 = 4;
-
-/// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
-/// runs.
-pub struct Served;
-
-// Users' pages of `Node` and `Scenario` would list these types, which no test needs.
-#[doc(hidden)]
-impl Node for Served {
-    type Config = Config;
-    type Op = Data;
-    type Ret = Data;
-    type Msg = ();
-    type Record = ();
-    type Timer = ();
-
-    fn new(_: NodeId, _: &Config) -> Self {
-        Self
-    }
-    fn on_start(&mut self, _: &[()], _: &mut Cx<Self>) {}
-    fn on_request(&mut self, _: RequestId, _: Data, _: &mut Cx<Self>) {}
-    fn on_message(&mut self, _: NodeId, (): (), _: &mut Cx<Self>) {}
-    fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
-}
 
 /// A case of a service.
 pub type ServiceCase = Case<Data, Config>;
@@ -193,85 +166,9 @@ impl Service {
     fn can_hit(&self, name: &Name, kind: FaultKind) -> bool {
         self.faults.has(kind) && self.group(name).is_some_and(|group| group.allows(kind))
     }
-}
-
-#[doc(hidden)]
-impl Scenario for Service {
-    type Node = Served;
-
-    fn name(&self) -> String {
-        self.name.clone()
-    }
-
-    fn shape(&self) -> Shape {
-        let options = &self.options;
-        Shape {
-            nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
-            clients: self.workload.clients.max(1),
-            calls: self.calls,
-            faults: if self.has_only_tester() {
-                Faults::NONE
-            } else {
-                self.faults.without(Faults::SERVICE)
-            },
-            reboots: self.faults.has(FaultKind::Reboot),
-            trouble: options.fault_period.unwrap_or(timing::FAULT_PERIOD),
-            give_up: options.call_timeout.unwrap_or(timing::CALL_TIMEOUT),
-            marks: options.marks,
-            expected: self.expected,
-            ..Shape::default()
-        }
-    }
-
-    fn op(&self) -> impl Strategy<Value = Data> {
-        (self.workload.ops)()
-    }
-
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
-        let counts: Vec<_> = self.groups.iter().map(|group| group.count.clone()).collect();
-        let names: Vec<_> = self.groups.iter().map(|group| group.name.clone()).collect();
-        counts.prop_map(move |counts| {
-            let each = names.iter().zip(counts);
-            each.flat_map(|(name, count)| vec![Name(name.clone()).into(); count.into()]).collect()
-        })
-    }
-
-    fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-        match self.options.servers {
-            Some(group) => roles::members(nodes.iter().map(|node| &node.name), group),
-            None => (0..nodes.len() as u16).map(NodeId).collect(),
-        }
-    }
-
-    fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
-        let name = &nodes.get(node.index())?.name;
-        let left = nodes.iter().filter(|other| other.name == *name).count() - 1;
-        if left < usize::from(*self.group(name)?.count.start()) {
-            return None;
-        }
-        let mut rest = nodes.to_vec();
-        rest.remove(node.index());
-        Some(rest)
-    }
-
-    fn role(&self, nodes: &[Config], node: NodeId) -> String {
-        role(&names(nodes), node)
-    }
-
-    fn admits(&self, fault: &Kind, nodes: usize, role: &dyn Fn(NodeId) -> String) -> bool {
-        let allows = |node: NodeId| {
-            let name = (node.index() < nodes).then(|| role(node))?;
-
-            // A machine is named after its group, with or without a number: `db` or `db-2`.
-            let group = name.rsplit_once('-').map_or(&*name, |(group, _)| group);
-            let group = self.group(&Name(name.clone())).or(self.group(&Name(group.to_owned())));
-            Some(group?.allows(fault.kind()))
-        };
-        spared::admits(fault, allows)
-    }
 
     /// Adapts a generated case to the service. Each step builds on the earlier ones.
-    fn vary_case(&self, case: &mut ServiceCase) {
+    pub(crate) fn vary(&self, case: &mut ServiceCase) {
         self.set_common_settings(case);
         case.settings.eager = starts::is_eager(case.seed, self);
 
@@ -312,7 +209,9 @@ impl Scenario for Service {
         vary::draw(case, self);
     }
 
-    fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
+    /// Returns the seed of the planned case at this index of a search, or else its index among the
+    /// random ones.
+    pub(crate) fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
         match (&self.sweep, &self.plan) {
             (Some(sweep), _) => sweep.seed(self, index),
             (_, Some(plan)) => plan.seed(self, index),
@@ -320,16 +219,14 @@ impl Scenario for Service {
         }
     }
 
-    fn planned_case(&self, seed: Seed) -> Option<ServiceCase> {
+    /// Returns the case of a planned seed.
+    pub(crate) fn planned_case(&self, seed: Seed) -> Option<ServiceCase> {
         let planned = self.plan.as_ref().and_then(|plan| plan.case(self, seed));
         planned.or_else(|| self.sweep.as_ref()?.case(self, seed))
     }
 
-    fn is_service(&self) -> bool {
-        true
-    }
-
-    fn unusual_settings(&self, case: &ServiceCase) -> Vec<(String, ServiceCase)> {
+    /// Returns each setting that differs from its default, with the case in which it is reset.
+    pub(crate) fn unusual_settings(&self, case: &ServiceCase) -> Vec<(String, ServiceCase)> {
         let describe = |(name, value): (&String, &String)| {
             (format!("the setting {name} = {value}"), vary::reset(case, name))
         };
@@ -343,25 +240,15 @@ impl Scenario for Service {
         case.settings.vary.iter().map(describe).chain(variations.map(without)).collect()
     }
 
-    fn favors_scheduler(&self) -> bool {
-        self.options.servers.is_some()
-    }
-
-    fn has_script(&self) -> bool {
-        self.script_length.is_some()
-    }
-
-    fn script_names(&self) -> &'static [&'static str] {
-        self.options.client_kind.script_names()
-    }
-
-    fn has_counted_calls(&self) -> bool {
+    /// Returns whether each client is told only how many calls to make, and chooses the operations
+    /// itself. Removing any of a client's calls then removes its last operation.
+    pub(crate) fn has_counted_calls(&self) -> bool {
         self.options.client_kind.is_program() && !self.reads_plan
     }
 
     /// Returns whether the scheduler can take over a case: the case has enough calls, and a fault
     /// whose time and victim the scheduler can choose.
-    fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
+    pub(crate) fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
         let is_program = self.options.client_kind.is_program();
         let has_aim = !brief.kinds.only(AIMED_KINDS).is_empty()
             || is_program && timing::races_idle_timers(case);
@@ -378,34 +265,13 @@ impl Scenario for Service {
             && (aims_own || (has_aim && !faults::are_alone(case)))
     }
 
-    fn text_for_engine(&self, case: &ServiceCase) -> Option<String> {
-        // The engine of `[requests]` writes variants of a system's case, and compares their texts.
-        let is_system = self.options.client_kind.is_system();
-        let json = if is_system { None } else { text::to_json(case) };
-        json.or_else(|| toml::to_string(case).ok())
-    }
-
-    fn has_sequence(&self) -> bool {
-        sequence::is_created_by(&*self.workload.ops)
-    }
-
-    fn op_text(&self, op: &Data) -> String {
-        (self.workload.show)(op).unwrap_or_default()
-    }
-
-    fn has_slow_runs(&self) -> bool {
-        self.runs_programs
-    }
-
-    fn shrink_runs(&self) -> Option<u64> {
+    /// Returns the most runs with which a search's failure is shrunk, if they are limited.
+    pub(crate) fn shrink_runs(&self) -> Option<u64> {
         self.options.shrink_runs.or(self.runs_programs.then_some(SHRINK_RUNS))
     }
 
-    fn shrink_pass(&self, pass: Pass, case: ServiceCase, with: Candidates<'_, ServiceCase>) {
-        shrink::run(self, pass, case, with);
-    }
-
-    fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
+    /// Returns variants of a saved case that may still reach its bug, although its `run` passes.
+    pub(crate) fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
         let mut steps = self.other_steps(case);
         steps.truncate(anchors::MAX_WITHOUT_PREEMPTIONS);
         if !steps.is_empty() {
@@ -413,63 +279,16 @@ impl Scenario for Service {
         }
         anchors::neighbors(case, &anchors::Timeline::new(case, run), self)
     }
-
-    /// Checks that the case fits the test's groups and operations, and that nothing in it has to
-    /// happen during a start that it shares.
-    fn valid(&self, case: &ServiceCase) -> bool {
-        let fits = |group: &Group| {
-            let there = case.nodes.iter().filter(|node| node.name.0 == group.name).count();
-            group.count.contains(&(there as u16))
-        };
-        self.groups.iter().all(fits)
-            && (!self.options.client_kind.is_program() || !case.calls.is_empty())
-            && (starts::of(case).is_none() || !case.faults.iter().any(starts::is_wrong_rate))
-            && (starts::of(case).is_none() || !faults::has_early_crash(case))
-            && case.nodes.iter().all(|node| self.group(&node.name).is_some())
-            && case.calls.iter().all(|call| (self.workload.show)(&call.op).is_ok())
-    }
-
-    fn check(&self, _: &Run<Served>) -> Verdict {
-        Verdict::Unknown("a service runs only on the service engine".into())
-    }
-}
-
-/// A scenario that accepts the saved cases of any service, so that a case can be read without
-/// running its test's body.
-pub(crate) struct AnyService;
-
-impl Scenario for AnyService {
-    type Node = Served;
-
-    fn name(&self) -> String {
-        crate::kinds::NAME.to_owned()
-    }
-
-    fn is_service(&self) -> bool {
-        true
-    }
-
-    fn op(&self) -> impl Strategy<Value = Data> {
-        Just(Data::Bool(false))
-    }
-
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
-        Just(Vec::new())
-    }
-
-    fn check(&self, _: &Run<Served>) -> Verdict {
-        Verdict::Unknown("a service runs only on the service engine".into())
-    }
 }
 
 /// Returns the group of each machine.
-pub(crate) fn names(nodes: &[Config]) -> Vec<Name> {
+pub fn names(nodes: &[Config]) -> Vec<Name> {
     nodes.iter().map(|node| node.name.clone()).collect()
 }
 
 /// Returns a node's display name: its group's name, plus a number if the group has several
 /// machines.
-pub(crate) fn role(nodes: &[Name], node: NodeId) -> String {
+pub fn role(nodes: &[Name], node: NodeId) -> String {
     let Some(name) = nodes.get(node.index()) else { return node.to_string() };
     let same = |nodes: &[Name]| nodes.iter().filter(|other| *other == name).count();
     match same(nodes) {

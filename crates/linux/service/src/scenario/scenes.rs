@@ -3,8 +3,7 @@
 //! A case names that write, and those that it sends. It has no positions in the script, and adapts
 //! its times to the replay, so it survives new requests there.
 
-use super::{AnyService, Service, ServiceCase, timing};
-use explorer::repro;
+use super::{Service, ServiceCase, timing};
 use explorer::subject::SavedCase;
 use std::time::Duration;
 
@@ -52,7 +51,7 @@ impl Service {
     /// Returns a write that a saved case names, and that the journey no longer has.
     pub(crate) fn missing_write(&self, saved: &SavedCase) -> Option<String> {
         let requests = self.options.requests.filter(|requests| requests.is_journey)?;
-        let case = repro::parse(&AnyService, &saved.path, &saved.text).ok()?.case;
+        let case = super::parse(saved).ok()?.case;
 
         let mut names = calls_of(&case).into_iter().chain(scene_of(&case).map(str::to_owned));
         names.find(|name| requests.write_of(name).is_none())

@@ -20,7 +20,7 @@ use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
 use super::{Service, ServiceCase, programs, races, starts};
 use crate::evidence::{Fact, Totals};
 use crate::options::Options;
-use explorer::{Data, Finding};
+use explorer::Data;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -54,9 +54,6 @@ pub trait Sweep: Send + Sync {
     /// Returns the cases with the requests and the fault of a saved one, at each step that the code
     /// has now. An edit may only have moved the bug to another step.
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase>;
-
-    /// Returns the engine's [`swept_finding`](crate::judging::Rehearsals::swept_finding).
-    fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
 
     /// Returns the number of cases to run if a budget has `seeds`. With 0, the sweep chooses.
     fn campaign_length(&self, _: &Service, seeds: u64) -> u64 {

@@ -13,7 +13,7 @@ use crate::scenario::races::Coverage;
 use crate::scenario::sweep::{Account, Size};
 use explorer::subject::{RERUN_EVERY, Summary};
 use explorer::verbosity::is_verbose;
-use explorer::{Counterexample, Expected, Report, Scenario as _, SeedToken};
+use explorer::{Counterexample, Expected, Report, SeedToken};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
 use world::Seed;

@@ -10,10 +10,10 @@ mod verdict;
 use crate::config::secrets;
 use crate::shell;
 use explorer::subject::{Error, Subject};
-use explorer::{Budget, CaseOptions, Verdict};
+use explorer::{Budget, Verdict};
 use process_pool::command::TestCommand;
 use service::driver::use_host_paths;
-use service::{Limits, Machine, Options, Service, Trial, Trials};
+use service::{Limits, Machine, Options, Service, Trial};
 use std::io;
 use std::path::Path;
 use std::process::Command;
@@ -96,13 +96,12 @@ impl test_runner::Test for Test {
         let strace = test_runner::overrides::strace();
         let limits = Limits { deadline: self.deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) =
-            service::campaign(&self.name, &|trial| Box::pin(self.body(trial)), limits)?;
+            service::start(&self.name, &|trial| Box::pin(self.body(trial)), limits, None, None)?;
         set_up(&mut service, budget.narrow.faults)?;
         // The runner gives this flag to each Rust test.
         service.runs_libtest = self.command.get_args().any(|word| word == "--nocapture");
 
-        let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
-        work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
+        service::search(service, &engine, budget, work);
         Ok(())
     }
 

@@ -17,7 +17,7 @@ use crate::requests::judge::SerialJudge;
 use explorer::Data;
 use history::requests::Requests;
 use node::NodeId;
-use service::judging::Rehearsals;
+use service::Processes;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Insight, OPERATION, setup_time};
 use service::{ClientKind, Service};
@@ -71,7 +71,7 @@ pub(crate) fn call(id: u32, at: Duration, client: u16, op: &str) -> Call<Data> {
 /// Returns each request in its *context*: after the requests that it needs, as `pay` needs `add`.
 pub(crate) fn of_requests(
     service: &Service,
-    engine: &dyn Rehearsals,
+    engine: &Processes,
     judge: &SerialJudge,
 ) -> TracedCalls {
     let start = service.calm_case(Vec::new(), setup_time(service));
@@ -92,7 +92,7 @@ pub(crate) fn of_requests(
 /// Traces each context whose run passes. Returns `None` if even the idle system fails.
 fn trace_all(
     service: &Service,
-    engine: &dyn Rehearsals,
+    engine: &Processes,
     judge: &SerialJudge,
     contexts: &[Vec<usize>],
 ) -> Option<Vec<TracedCall>> {
@@ -120,7 +120,7 @@ impl Baseline {
     /// Watches an idle system from the end of its `setup`, to learn its timers and heartbeats.
     /// `length` is the time that a call may take. Returns `None` if that run fails.
     pub(crate) fn new(
-        engine: &dyn Rehearsals,
+        engine: &Processes,
         idle_case: ServiceCase,
         setup: Duration,
         length: Duration,
@@ -135,7 +135,7 @@ impl Baseline {
     /// Runs the requests of a context in turn, and traces the last. Returns `None` if that fails.
     pub(crate) fn trace(
         &self,
-        engine: &dyn Rehearsals,
+        engine: &Processes,
         requests: &Requests,
         context: &[usize],
         time_per_request: Duration,
@@ -171,7 +171,7 @@ fn healing_at(case: &ServiceCase, heal_at: Duration) -> ServiceCase {
 
 /// Returns one operation of the clients for each pair of consecutive functions, such as a `write`
 /// before a `read`. Returns `None` if the system fails without faults.
-pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<Vec<TracedCall>> {
+pub(crate) fn of_clients(service: &Service, engine: &Processes) -> Option<Vec<TracedCall>> {
     let ClientKind::Programs { operations, has_history, .. } = service.options().client_kind else {
         return None;
     };

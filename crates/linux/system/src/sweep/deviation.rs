@@ -17,12 +17,12 @@
 
 use super::calls::{TracedCall, call};
 use super::steps::Step;
-use explorer::Scenario as _;
 use history::requests::Requests;
 use node::NodeId;
 use service::Service;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, OUTLASTING_REPEATS, with_anchors};
+use service::scenario::{names, role};
 use std::time::Duration;
 use world::parts::{Breakage, ErrorStatus, Phase};
 use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
@@ -290,7 +290,7 @@ impl Builder<'_> {
     fn anchor(&mut self, places: Option<Origin>, edge: Edge, delay: Duration) {
         let TracedCall { name, steps, call, .. } = self.traced;
         let Step { effect, nth, text, .. } = self.step;
-        let machine = self.service.role(&self.case.nodes, effect.node);
+        let machine = role(&names(&self.case.nodes), effect.node);
 
         // The case's first anchor names the step, for the report.
         let number = self.index + 1;

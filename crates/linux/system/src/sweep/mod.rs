@@ -24,9 +24,9 @@ pub(crate) mod steps;
 
 use crate::requests::judge::SerialJudge;
 use calls::TracedCalls;
-use explorer::{Data, Finding};
+use explorer::Data;
 use plan::Plan;
-use service::judging::Rehearsals;
+use service::Processes;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Size, Sweep, anchors_of, fault_length, position, seed_at, step_of};
 use service::{Options, Service};
@@ -37,7 +37,7 @@ use world::{FaultKind, Kind, Origin, Seed};
 
 /// A test's sweep. Planning takes several runs, so it waits until the first case is needed.
 pub(crate) struct SystemSweep {
-    engine: Arc<dyn Rehearsals>,
+    engine: Arc<Processes>,
     /// The judge of `[requests]`, or `None` if the test has client programs instead.
     judge: Option<Arc<SerialJudge>>,
     mix: Mix,
@@ -46,7 +46,7 @@ pub(crate) struct SystemSweep {
 
 impl SystemSweep {
     pub(crate) fn new(
-        engine: Arc<dyn Rehearsals>,
+        engine: Arc<Processes>,
         judge: Option<Arc<SerialJudge>>,
         options: &Options,
     ) -> Self {
@@ -121,10 +121,6 @@ impl Sweep for SystemSweep {
 
         let planned = (0..).map_while(|position| self.case(service, seed_at(position)));
         most_similar(saved, || planned.collect())
-    }
-
-    fn swept_finding(&self, finding: &Finding) -> Option<Finding> {
-        self.engine.swept_finding(finding)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::rank::Rank;
 use super::results::Finding;
-use crate::case::erased::Erased;
+use crate::case::space::CaseSpace;
 use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
 use crate::run::focus::Focus;
@@ -89,7 +89,7 @@ impl Budget {
     }
 
     /// Returns the number that the search's seeds derive from.
-    pub(super) fn campaign_for(&self, scenario: &dyn Erased) -> u64 {
+    pub(super) fn campaign_for(&self, scenario: &dyn CaseSpace) -> u64 {
         self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
     }
 

@@ -8,14 +8,17 @@
 use super::budget::{Budget, Progress};
 use super::results::{Broken, Report};
 use super::stats::{Merged, Stats};
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::AnyCase;
+use crate::case::protocol::Protocol;
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
+use crate::case::simulator::{Counted, Simulator, Snapshots};
+use crate::case::space::CaseSpace;
 use crate::case::{repeat, text};
 use crate::generate::seeds::{BATCH_CASES, POOL_CASES};
 use crate::run::abandon::unless_abandoned;
-use crate::run::engine::{Counted, Judged};
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
+use crate::run::traced::Traced;
 use crate::search::{Replay, Search, Strategy, Sweep, Tried};
 use checkers::Anomaly;
 use std::num::NonZero;
@@ -31,29 +34,33 @@ const SHORT_CAMPAIGN: u64 = 10;
 /// Searches a scenario for failures, without shrinking or saving them. [`Scenario`] has an example
 /// of `tribunal::explore`, which does that too.
 pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) -> Report {
-    run(scenario, budget, progress)
+    run(&Protocol::new(scenario, budget.narrow.engine.as_ref()), budget, progress)
 }
 
-/// Implements [`explore`] for a type-erased scenario.
-pub(crate) fn run(scenario: &dyn Erased, budget: &Budget, progress: &Progress) -> Report {
+/// Implements [`explore`] for any simulator.
+pub(crate) fn run(simulator: &dyn Simulator, budget: &Budget, progress: &Progress) -> Report {
     let Executed { merged, elapsed, interrupted } =
-        execute(scenario, budget, progress, Part::From(0));
-    merged.total.report(scenario, budget, elapsed, interrupted)
+        execute(simulator, budget, progress, Part::From(0));
+    merged.total.report(simulator.space(), budget, elapsed, interrupted)
 }
 
 /// Like [`explore`], but can extend the search. Whenever the cases run out, `next_length` gets the
 /// report so far, and returns the new total number of cases, or `None` to stop.
-pub fn explore_while<S: Scenario>(
-    scenario: &S,
+pub fn explore_while(
+    simulator: &dyn Simulator,
     budget: &Budget,
     progress: &Progress,
     next_length: &dyn Fn(&Report) -> Option<u64>,
 ) -> Report {
     let mut budget = budget.clone();
-    let mut done = execute(scenario, &budget, progress, Part::From(0));
+    let mut done = execute(simulator, &budget, progress, Part::From(0));
     loop {
-        let report =
-            done.merged.total.clone().report(scenario, &budget, done.elapsed, done.interrupted);
+        let report = done.merged.total.clone().report(
+            simulator.space(),
+            &budget,
+            done.elapsed,
+            done.interrupted,
+        );
         if budget.only.is_some() {
             return report;
         }
@@ -62,7 +69,7 @@ pub fn explore_while<S: Scenario>(
         };
 
         budget.seeds = seeds;
-        let more = execute(scenario, &budget, progress, Part::From(report.cases));
+        let more = execute(simulator, &budget, progress, Part::From(report.cases));
         done.merged.total.append(more.merged.total);
         done.elapsed += more.elapsed;
         done.interrupted = more.interrupted;
@@ -89,7 +96,7 @@ pub(super) struct Executed {
 /// Runs a part of a campaign's cases.
 #[expect(clippy::disallowed_methods, reason = "the time limit and the elapsed time")]
 pub(super) fn execute(
-    scenario: &dyn Erased,
+    simulator: &dyn Simulator,
     budget: &Budget,
     progress: &Progress,
     part: Part<'_>,
@@ -97,8 +104,8 @@ pub(super) fn execute(
     let is_shard = matches!(part, Part::Shard(_));
     let started = Instant::now();
     let seeds = if budget.only.is_some() { 1 } else { budget.seeds };
-    let runner = budget.narrow.runner(scenario);
-    let campaign = budget.campaign_for(scenario);
+    let runner = budget.narrow.runner(simulator);
+    let campaign = budget.campaign_for(simulator.space());
     let deadline = budget.time.and_then(|time| started.checked_add(time));
 
     let sweep = (budget.effective_strategy() == Strategy::Sweep)
@@ -170,7 +177,7 @@ struct Blocks {
 impl Blocks {
     /// Chooses the sizes of the blocks for an engine. `is_short` marks a search of few cases.
     fn new(runner: Runner<'_>, budget: &Budget, is_short: bool) -> Self {
-        if budget.narrow.engine.is_none() {
+        if runner.is_heap() {
             return Self { size: BLOCK, large_from: budget.effective_strategy().random_prefix() };
         }
 
@@ -236,7 +243,7 @@ struct Workers<'a> {
 impl Workers<'_> {
     /// Runs all blocks, with no more threads than there are blocks.
     fn work_in_parallel(&self, block_count: u64) {
-        let jobs = self.budget.jobs.or_else(|| self.budget.narrow.engine.as_ref()?.jobs());
+        let jobs = self.budget.jobs.or(self.runner.properties.jobs);
         let jobs = jobs.or_else(|| std::thread::available_parallelism().ok());
         let jobs = jobs.map_or(1, NonZero::get).min(block_count.max(1) as usize);
         if jobs == 1 {
@@ -252,7 +259,7 @@ impl Workers<'_> {
 
     /// Takes and runs blocks until none is left, or the search ends.
     fn work(&self) {
-        let mut search = Search::new(self.runner.scenario(), &self.budget.narrow);
+        let mut search = Search::new(self.runner.simulator, &self.budget.narrow);
         // Check before taking a block. A block that is taken but never added would prevent later
         // ones from being merged.
         while !self.is_over() {
@@ -289,7 +296,7 @@ impl Workers<'_> {
             // that for a failure that ends the search, which is confirmed when it is explained, and
             // for one that is ignored or repeats a signature, which is never shown.
             let is_trusted = |anomaly: &Anomaly| {
-                self.runner.engine().is_some_and(|engine| engine.trusts_snapshots())
+                self.runner.properties.snapshots == Snapshots::Trusted
                     && (self.budget.stops_at(anomaly)
                         || self.budget.excepts(anomaly)
                         || self.progress.has_earlier(anomaly, index))
@@ -298,9 +305,8 @@ impl Workers<'_> {
             return search.run(self.budget.only.unwrap_or(seed), replays, &is_trusted);
         };
         let case = search.swept(sweep, index);
-        let is_cold = true;
-        let judged = self.runner.judge_for_search(&case, is_cold);
-        Tried { case, judged, replay: Replay::Unconfirmed }
+        let run = self.runner.run(&case);
+        Tried { case, run, replay: Replay::Unconfirmed }
     }
 
     /// Runs the cases from `first` to just before `end`, unless the search ends among them.
@@ -332,11 +338,11 @@ impl Workers<'_> {
 
     /// Adds a finished case to `stats` and to the progress. Returns whether it ends the search.
     fn count_case(&self, index: u64, tried: Tried, stats: &mut Stats) -> bool {
-        let Tried { case, judged: Judged { mut outcome, evidence }, replay } = tried;
+        let Tried { case, run: Traced { mut outcome, data, .. }, replay } = tried;
         stats.end = index + 1;
         self.progress.cases.fetch_add(1, Ordering::Relaxed);
         self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
-        let known = is_known(self.budget, self.runner.scenario(), &case, &outcome);
+        let known = is_known(self.budget, self.runner, &case, &outcome);
         let violated = outcome.verdict.is_violated() && !known;
         if violated {
             self.progress.violations.fetch_add(1, Ordering::Relaxed);
@@ -347,16 +353,9 @@ impl Workers<'_> {
         let stops = outcome.verdict.anomaly().is_some_and(|found| self.budget.stops_at(found));
         let is_last = text.is_err() || violated && stops;
 
-        if let Some(engine) = self.runner.engine() {
-            let counted = Counted {
-                index,
-                seed: case.seed,
-                verdict: &outcome.verdict,
-                is_ignored: known,
-                is_last,
-            };
-            engine.count(counted, evidence);
-        }
+        let verdict = &outcome.verdict;
+        let counted = Counted { index, seed: case.seed, verdict, is_ignored: known, is_last };
+        self.runner.simulator.count(counted, &*data);
         stats.add(index, &case, outcome, known, text);
         if is_new && !known && stats.broken.is_none() {
             self.progress.add_finding(stats.latest(index));
@@ -377,8 +376,7 @@ impl Workers<'_> {
         replay: Replay,
         is_new: bool,
     ) -> Result<String, Broken> {
-        let checks_text =
-            index < ROUND_TRIP_CASES && !self.runner.properties().checks_serialization;
+        let checks_text = index < ROUND_TRIP_CASES && self.runner.scenario().format().may_be_lossy;
         let text = if checks_text || is_new {
             round_trip(self.runner.scenario(), case)
         } else {
@@ -438,17 +436,16 @@ impl Workers<'_> {
 /// outside the scenario's focus in a focused search.
 pub(super) fn is_known(
     budget: &Budget,
-    scenario: &dyn Erased,
+    runner: Runner<'_>,
     case: &AnyCase,
     outcome: &Outcome,
 ) -> bool {
     outcome.verdict.anomaly().is_some_and(|found| {
-        budget.excepts(found)
-            || budget.is_focused() && !budget.narrow.runner(scenario).is_in_focus(case, outcome)
+        budget.excepts(found) || budget.is_focused() && !runner.is_in_focus(case, outcome)
     })
 }
 
 /// Serializes a case, and checks that it is read back unchanged.
-pub(super) fn round_trip(scenario: &dyn Erased, case: &AnyCase) -> Result<String, Broken> {
+pub(super) fn round_trip(scenario: &dyn CaseSpace, case: &AnyCase) -> Result<String, Broken> {
     text::round_trip(scenario, case).map_err(|reason| Broken::File { seed: case.seed, reason })
 }

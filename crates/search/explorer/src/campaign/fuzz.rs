@@ -10,7 +10,8 @@
 
 use super::execute::round_trip;
 use super::results::{Broken, Finding};
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::AnyCase;
+use crate::case::protocol::{Erased, Protocol};
 use crate::case::repeat;
 use crate::case::runner::Runner;
 use crate::generate::seeds::{scheduled_seed, seed_of};
@@ -45,11 +46,11 @@ pub fn run_input(
     bytes: &[u8],
     is_wanted: &mut dyn FnMut(&Outcome) -> bool,
 ) -> Result<Option<Found>, Broken> {
-    let narrow = &CaseOptions { engine: None, ..narrow.clone() };
-    let runner = narrow.runner(scenario);
-    let mut search = Search::new(scenario, narrow);
+    let protocol = &Protocol::new(scenario, None);
+    let runner = narrow.runner(protocol);
+    let mut search = Search::new(protocol, narrow);
 
-    let decoded = from_bytes(scenario, bytes, narrow);
+    let decoded = from_bytes(protocol, bytes, narrow);
     let outcome = runner.judge(&decoded);
     if let Some(finding) = examine(runner, &decoded, &outcome, is_wanted)? {
         return Ok(Some(Found { finding, is_seeded: false }));
@@ -63,7 +64,7 @@ pub fn run_input(
         // Generating a scheduled case has already run it.
         let (case, scheduled) = search.generate(seed);
         let outcome = match scheduled {
-            Some(judged) => judged.outcome,
+            Some(run) => run.outcome,
             None => runner.judge(&case),
         };
 

@@ -1,13 +1,11 @@
 //! Divides a campaign among machines. Each runs one shard, and the merged report equals that of a
 //! single machine.
-//!
-//! The public signatures here take an [`AnyScenario`], which forces an import from a higher layer.
 
 use super::budget::{Budget, Progress};
 use super::execute::{BLOCK, Executed, Part, execute};
 use super::results::Report;
 use super::stats::Stats;
-use crate::any::AnyScenario;
+use crate::case::simulator::Simulator;
 use crate::case::upgrade;
 use crate::search::Strategy;
 use node::mix;
@@ -102,22 +100,21 @@ pub struct Share {
 /// Runs one shard of a campaign. Its report leaves out what only the whole campaign can show, such
 /// as a mark that was never reached.
 pub fn explore_shard(
-    scenario: &dyn AnyScenario,
+    simulator: &dyn Simulator,
     budget: &Budget,
     shard: Shard,
     progress: &Progress,
 ) -> (Share, Report) {
-    let scenario = scenario.erased();
     let Executed { merged, elapsed, interrupted } =
-        execute(scenario, budget, progress, Part::Shard(&|cases| shard.case_range(cases)));
+        execute(simulator, budget, progress, Part::Shard(&|cases| shard.case_range(cases)));
     let (stats, digests) = (merged.total, merged.digests.unwrap_or_default());
-    let mut report = stats.clone().report(scenario, budget, elapsed, interrupted);
+    let mut report = stats.clone().report(simulator.space(), budget, elapsed, interrupted);
     report.vacuous.clear();
     report.late.clear();
     report.swept = None;
-    let fingerprint = budget.narrow.engine.is_none().then(|| {
+    let fingerprint = simulator.properties().engine.is_none().then(|| {
         let few = Budget { seeds: BLOCK, strategy: Strategy::Random, time: None, ..budget.clone() };
-        execute(scenario, &few, &Progress::default(), Part::From(0)).merged.total.digest
+        execute(simulator, &few, &Progress::default(), Part::From(0)).merged.total.digest
     });
     (Share { shard, interrupted, fingerprint, digests, stats }, report)
 }
@@ -128,7 +125,7 @@ pub fn explore_shard(
 /// # Errors
 /// Returns the shards that are missing or were interrupted.
 pub fn merge(
-    scenario: &dyn AnyScenario,
+    simulator: &dyn Simulator,
     budget: &Budget,
     shares: &[Share],
 ) -> Result<Report, Vec<Shard>> {
@@ -155,11 +152,11 @@ pub fn merge(
         }
     }
     total.digest = digest.unwrap_or_default();
-    let mut report = total.report(scenario.erased(), budget, Duration::ZERO, false);
+    let mut report = total.report(simulator.space(), budget, Duration::ZERO, false);
     report.vacuous.splice(..0, cut_short);
 
     for finding in report.findings.iter_mut().chain(&mut report.known) {
-        if let Some(case) = upgrade::case_text(&finding.case, scenario.erased().is_service()) {
+        if let Some(case) = upgrade::case_text(&finding.case, simulator.space().format().upgrade) {
             finding.case = case;
         }
     }

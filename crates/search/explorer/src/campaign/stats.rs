@@ -3,7 +3,8 @@
 use super::budget::Budget;
 use super::rank::Rank;
 use super::results::{Broken, Finding, Report, Tally};
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::AnyCase;
+use crate::case::space::CaseSpace;
 use crate::run::measure::Metric;
 use crate::run::outcome::Outcome;
 use crate::run::shape::Shape;
@@ -226,7 +227,7 @@ impl Stats {
 
     pub(super) fn report(
         self,
-        scenario: &dyn Erased,
+        scenario: &dyn CaseSpace,
         budget: &Budget,
         elapsed: Duration,
         interrupted: bool,

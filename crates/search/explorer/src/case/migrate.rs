@@ -1,7 +1,8 @@
 //! Migrates saved cases after a configuration or operation type has gained a field. The field gets
 //! the smallest value that the scenario generates for it.
 
-use super::erased::{Erased, test_runner};
+use super::erased::test_runner;
+use super::space::CaseSpace;
 use toml::{Table, Value};
 
 /// How many clusters and operations to sample for the field's values.
@@ -9,12 +10,14 @@ const SAMPLES: usize = 256;
 
 /// Adds `field` to a saved case's node configurations and operations, wherever freshly generated
 /// ones have that field. Returns the value added, or `None` if nothing lacked the field.
-pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Option<Value> {
+pub(super) fn fill(scenario: &dyn CaseSpace, case: &mut Value, field: &str) -> Option<Value> {
     let (mut runner, shape, draw) = (test_runner(0), scenario.shape(), scenario.op());
     let clusters = (0..SAMPLES).flat_map(|_| scenario.cluster(&shape, &mut runner));
     let nodes: Vec<Value> = clusters.flatten().flat_map(|node| node.to_value()).collect();
-    let ops: Vec<Value> =
-        (0..SAMPLES).flat_map(|_| draw(&mut runner)).flat_map(|op| op.to_value()).collect();
+    let ops: Vec<Value> = (0..SAMPLES)
+        .flat_map(|_| draw(&mut runner))
+        .flat_map(|op| op.current().to_value())
+        .collect();
     let calls = ops.into_iter().map(|op| Value::Table(Table::from_iter([("op".into(), op)])));
     let parts = [("nodes", nodes), ("calls", calls.collect())];
     let drawn = Table::from_iter(parts.map(|(name, all)| (name.into(), Value::Array(all))));

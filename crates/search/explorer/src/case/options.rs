@@ -1,6 +1,6 @@
 //! The options that all cases of a search share.
 
-use crate::run::engine::Engine;
+use super::engine::Engine;
 use std::sync::Arc;
 use world::{Faults, Mutant};
 

@@ -3,6 +3,7 @@
 use super::erased::AnyCase;
 use super::runner::Runner;
 use crate::run::outcome::{Outcome, Record};
+use crate::run::watch::Purpose;
 use checkers::{Anomaly, Verdict};
 use std::time::Duration;
 use world::TraceEvent;
@@ -17,15 +18,15 @@ const SHORT_STEPS: u64 = 100_000;
 /// heap engine, because other engines end it with a wall-clock timeout.
 pub(crate) fn is_repeatable(runner: Runner<'_>, outcome: &Outcome) -> bool {
     let is_livelock = outcome.verdict.anomaly().is_some_and(|found| found.class == "livelock");
-    let is_timed_out = is_livelock && runner.engine().is_some();
-    runner.is_deterministic() && !is_timed_out && !is_aborted(runner, outcome)
+    let is_timed_out = is_livelock && !runner.is_heap();
+    runner.properties.is_deterministic && !is_timed_out && !is_aborted(runner, outcome)
 }
 
 /// Returns whether an engine has given up on a run, which then has no trace to compare. A case
 /// that takes about as long as its deadline may finish in one run and not in the next.
 pub(crate) fn is_aborted(runner: Runner<'_>, outcome: &Outcome) -> bool {
     let is_unknown = matches!(outcome.verdict, Verdict::Unknown(_));
-    runner.engine().is_some() && is_unknown && outcome.digest == 0
+    !runner.is_heap() && is_unknown && outcome.digest == 0
 }
 
 /// Returns whether two runs have the same digest and the same kind of verdict.
@@ -76,7 +77,7 @@ pub(crate) fn check(runner: Runner<'_>, case: &AnyCase, first: &Outcome) -> Resu
     if !is_repeatable(runner, first) {
         return Ok(());
     }
-    let is_cheap = runner.engine().is_none() && first.steps <= SHORT_STEPS;
+    let is_cheap = runner.is_heap() && first.steps <= SHORT_STEPS;
     let runs = (0..if is_cheap { REPEATS } else { 1 }).map(|_| runner.judge(case));
     match runs.into_iter().find(|again| !agree(first, again) && !is_aborted(runner, again)) {
         Some(again) => Err(explain(runner, case, first, &again)),
@@ -92,12 +93,12 @@ pub(crate) fn explain(
     one: &Outcome,
     other: &Outcome,
 ) -> String {
-    let runner = runner.for_comparing();
-    let (first, first_record) = runner.record(case);
-    for _ in 0..if runner.engine().is_none() { 100 } else { 10 } {
-        let (again, record) = runner.record(case);
-        if first.digest != again.digest
-            && let Some(difference) = first_difference(&first_record, &record)
+    let runner = runner.with(Purpose::Comparing);
+    let first = runner.trace(case);
+    for _ in 0..if runner.is_heap() { 100 } else { 10 } {
+        let again = runner.trace(case);
+        if first.outcome.digest != again.outcome.digest
+            && let Some(difference) = first_difference(&first.record, &again.record)
         {
             return difference;
         }

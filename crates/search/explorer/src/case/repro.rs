@@ -6,10 +6,10 @@
 
 pub use super::context::{PROCESSOR, image_input, recorded_image};
 
-use super::erased::{AnyCase, Erased, typed};
+use super::erased::{AnyCase, typed};
+use super::space::{CaseSpace, Format};
 use super::{text, upgrade, value};
 use crate::run::panic::catch;
-use crate::run::planted::unknown_mutant;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature;
 use checkers::Anomaly;
@@ -21,7 +21,7 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use thiserror::Error;
-use world::{Case, Digest, Mutant};
+use world::{Case, Digest};
 
 /// The version of the repro format that this code writes, and the only one that it reads.
 pub const REPRO_VERSION: u32 = 1;
@@ -189,7 +189,7 @@ impl<C> Repro<C> {
     }
 
     /// Converts the case, and keeps the other fields.
-    pub(crate) fn map<D, E>(self, to: impl FnOnce(C) -> Result<D, E>) -> Result<Repro<D>, E> {
+    pub fn map<D, E>(self, to: impl FnOnce(C) -> Result<D, E>) -> Result<Repro<D>, E> {
         let Self {
             version,
             status,
@@ -510,12 +510,28 @@ pub fn parse<S: Scenario>(
     path: &Path,
     text: &str,
 ) -> Result<Repro<CaseFor<S>>, ReproError> {
-    parse_any(scenario, path, text)?.map(|case| Ok(typed::<S>(&case)))
+    parse_any(scenario, path, text)?.map(|case| Ok(typed(&case)))
+}
+
+/// Parses a repro in this format, without a scenario that could reject or complete its case.
+///
+/// # Errors
+/// If the text is not such a repro.
+pub fn parse_as(format: Format, path: &Path, text: &str) -> Result<Repro<AnyCase>, ReproError> {
+    header(path, text)?;
+    let invalid = |reason: String| ReproError::Text { path: path.to_owned(), reason };
+    let repro = text::read_with(text, |value| {
+        let case = |case| text::upgraded(format, case).map_err(|error| error.within("case"));
+        value::read::<Repro<toml::Value>>(value)?.map(case)
+    });
+    let repro = repro.map_err(|error| invalid(error.with_line(text)))?;
+    repro.case.check().map_err(|reason| invalid(format!("case: {reason}")))?;
+    Ok(repro)
 }
 
 /// Implements [`parse`] for a type-erased scenario.
 pub(crate) fn parse_any(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     path: &Path,
     text: &str,
 ) -> Result<Repro<AnyCase>, ReproError> {
@@ -525,7 +541,7 @@ pub(crate) fn parse_any(
 /// Like [`parse_any`], but also returns each field that was missing from the file and had to be
 /// filled in, as `field = value`.
 pub(crate) fn parse_migrated(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     path: &Path,
     text: &str,
 ) -> Result<(Repro<AnyCase>, Vec<String>), ReproError> {
@@ -543,16 +559,9 @@ pub(crate) fn parse_migrated(
 }
 
 /// Checks that the engine can run a case, and that the scenario accepts it.
-fn validate(scenario: &dyn Erased, case: &AnyCase) -> Result<(), String> {
+fn validate(scenario: &dyn CaseSpace, case: &AnyCase) -> Result<(), String> {
     case.check()?;
-    if !scenario.is_service() {
-        case.check_for_protocol()?;
-    }
-    if let Some(Mutant::Own(id)) = &case.mutant
-        && scenario.mutant(id).is_none()
-    {
-        return Err(unknown_mutant(&scenario.name(), id));
-    }
+    scenario.supports(case)?;
     // A scenario may panic on a case that it would never generate. That counts as a rejection.
     if catch(|| scenario.valid(case)).unwrap_or(false) {
         return Ok(());

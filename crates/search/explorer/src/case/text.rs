@@ -1,9 +1,10 @@
 //! Converts cases to and from TOML. Operations and configurations pass through `toml::Value`, so no
 //! scenario needs its own parser.
 
-use super::erased::{AnyCase, AnyConfig, AnyOp, Erased, with_values};
+use super::erased::{AnyCase, AnyConfig, AnyOp, with_values};
+use super::migrate;
+use super::space::{CaseSpace, Format};
 use super::value::{self, Error, Lossy, Step};
-use super::{migrate, upgrade};
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt::Debug;
 use toml::de::{DeTable, DeValue};
@@ -39,16 +40,8 @@ impl CaseFile {
 ///
 /// # Errors
 /// If the `Serialize` of an operation or a configuration fails.
-pub(crate) fn to_toml(case: &AnyCase) -> Result<String, String> {
+pub fn to_toml(case: &AnyCase) -> Result<String, String> {
     toml::to_string(&CaseFile::new(case)?).map_err(write_error)
-}
-
-/// Serializes a case for an engine. An engine recognizes a case by this text.
-///
-/// # Errors
-/// As for [`to_toml`].
-pub(crate) fn for_engine(scenario: &dyn Erased, case: &AnyCase) -> Result<String, String> {
-    scenario.text_for_engine(case).map_or_else(|| to_toml(case), Ok)
 }
 
 fn write_error(error: toml::ser::Error) -> String {
@@ -113,31 +106,35 @@ fn find<'a>(text: &str, place: impl Iterator<Item = &'a Step>) -> Option<usize> 
 }
 
 /// Parses a case of this scenario.
-pub(crate) fn parse_case(scenario: &dyn Erased, text: &str) -> Result<AnyCase, ParseError> {
-    read_with(text, |mut case| {
-        upgrade::case(&mut case, scenario.is_service())?;
-        from_value(scenario, case)
-    })
+pub(crate) fn parse_case(scenario: &dyn CaseSpace, text: &str) -> Result<AnyCase, ParseError> {
+    read_with(text, |case| upgraded(scenario.format(), case))
+}
+
+/// Reads a case that any release may have written.
+pub(super) fn upgraded(format: Format, mut case: Value) -> Result<AnyCase, Error> {
+    (format.upgrade)(&mut case)?;
+    from_value(format, case)
 }
 
 /// Parses a saved case, and fills in the fields that the scenario has gained since. `new` receives
 /// each such field with its value.
 pub(super) fn parse_saved(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     mut case: Value,
     new: &mut Vec<String>,
 ) -> Result<AnyCase, Error> {
-    upgrade::case(&mut case, scenario.is_service())?;
+    let format = scenario.format();
+    (format.upgrade)(&mut case)?;
 
     // The configuration type was empty when the case was saved, and has fields now.
-    if scenario.unit_nodes(0).is_none()
+    if (format.unit_nodes)(0).is_none()
         && let Some(nodes) = case.get_mut("nodes")
         && let Ok(count) = value::read::<u16>(nodes.clone())
     {
         *nodes = Value::Array(vec![Value::Table(Table::new()); count.into()]);
     }
     loop {
-        let error = match from_value(scenario, case.clone()) {
+        let error = match from_value(format, case.clone()) {
             Ok(case) => return Ok(case),
             Err(error) => error,
         };
@@ -148,9 +145,9 @@ pub(super) fn parse_saved(
     }
 }
 
-fn from_value(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> {
+fn from_value(format: Format, mut case: Value) -> Result<AnyCase, Error> {
     // Nodes with an empty configuration are stored as a count.
-    if scenario.unit_nodes(0).is_some()
+    if (format.unit_nodes)(0).is_some()
         && let Some(nodes) = case.get_mut("nodes")
     {
         let count = value::read::<u16>(nodes.clone()).map_err(|error| error.within("nodes"))?;
@@ -158,13 +155,13 @@ fn from_value(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> 
     }
     let case: Case<Value, Value> = value::read(case)?;
     let error_at = |(at, error): (usize, Error)| error.within(Step::Item(at)).within("nodes");
-    let nodes = match scenario.unit_nodes(case.nodes.len()) {
+    let nodes = match (format.unit_nodes)(case.nodes.len()) {
         Some(nodes) => nodes,
-        None => scenario.read_nodes(case.nodes.clone()).map_err(error_at)?,
+        None => (format.read_nodes)(case.nodes.clone()).map_err(error_at)?,
     };
     let op = |(at, call): (usize, &Call<Value>)| {
         let error_at = |error: Error| error.within("op").within(Step::Item(at)).within("calls");
-        scenario.read_op(call.op.clone()).map_err(error_at)
+        (format.read_op)(call.op.clone()).map_err(error_at)
     };
     let ops = case.calls.iter().enumerate().map(op).collect::<Result<_, _>>()?;
     Ok(with_values(&case, nodes, ops))
@@ -174,7 +171,7 @@ fn from_value(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> 
 ///
 /// # Errors
 /// If it does not. The message names the field that changed, and its type.
-pub(crate) fn round_trip(scenario: &dyn Erased, case: &AnyCase) -> Result<String, String> {
+pub(crate) fn round_trip(scenario: &dyn CaseSpace, case: &AnyCase) -> Result<String, String> {
     let text = to_toml(case).and_then(|text| {
         let back = parse_case(scenario, &text)
             .map_err(|error| format!("cannot be read back: {}", error.message))?;

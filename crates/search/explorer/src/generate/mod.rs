@@ -18,7 +18,11 @@ pub use crate::search::case_of_seed;
 pub(crate) use choices::{Choices, SeededChoices};
 pub(crate) use faults::DISKS;
 
-use crate::case::erased::{AnyCase, AnyConfig, AnyOp, Erased, typed};
+use crate::case::erased::{AnyCase, AnyConfig, AnyOp, typed};
+use crate::case::protocol::Protocol;
+use crate::case::runner::Runner;
+use crate::case::simulator::Simulator;
+use crate::case::space::CaseSpace;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::shape::{Shape, after_heal};
 use choices::ByteChoices;
@@ -38,19 +42,19 @@ pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// Decodes a case from bytes. Every input gives a valid case.
 pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &CaseOptions) -> CaseFor<S> {
-    typed::<S>(&from_bytes(scenario, bytes, narrow))
+    typed(&from_bytes(&Protocol::new(scenario, narrow.engine.as_ref()), bytes, narrow))
 }
 
 /// Generates the random case of a seed.
-pub(crate) fn from_seed(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -> AnyCase {
-    generate(scenario, seed, narrow, &mut SeededChoices::new(seed.0))
+pub(crate) fn from_seed(runner: Runner<'_>, seed: Seed, narrow: &CaseOptions) -> AnyCase {
+    generate(runner, seed, narrow, &mut SeededChoices::new(seed.0))
 }
 
 /// Implements [`case_of_bytes`] for a type-erased scenario.
-pub(crate) fn from_bytes(scenario: &dyn Erased, bytes: &[u8], narrow: &CaseOptions) -> AnyCase {
+pub(crate) fn from_bytes(simulator: &dyn Simulator, bytes: &[u8], narrow: &CaseOptions) -> AnyCase {
     let mut choices = ByteChoices::new(bytes);
     let seed = Seed(choices.below(1 << 16));
-    generate(scenario, seed, narrow, &mut choices)
+    generate(Runner::new(simulator), seed, narrow, &mut choices)
 }
 
 /// Unwraps a value that a proptest strategy generated.
@@ -60,16 +64,11 @@ fn expect_value<T>(generated: Result<T, Reason>) -> T {
 }
 
 /// Generates a case: its cluster, the kinds of its faults, its calls, and then the faults.
-fn generate(
-    scenario: &dyn Erased,
-    seed: Seed,
-    narrow: &CaseOptions,
-    c: &mut impl Choices,
-) -> AnyCase {
-    let runner = narrow.runner(scenario);
-    let mut shape = runner.shape();
+fn generate(runner: Runner<'_>, seed: Seed, narrow: &CaseOptions, c: &mut impl Choices) -> AnyCase {
+    let scenario = runner.scenario();
+    let mut shape = runner.simulator.shape();
     shape.calls = shape.calls.min(narrow.max_calls.unwrap_or(u16::MAX));
-    let timed = narrow.engine.as_ref().is_some_and(|engine| !engine.sees_effects());
+    let timed = !runner.properties.sees_effects;
 
     // The cases of one batch start from the same snapshot, so they need the same cluster.
     let is_batched = runner.has_snapshots();
@@ -78,10 +77,10 @@ fn generate(
         false => scenario.cluster(&shape, c.runner()),
     });
 
-    let supported = narrow.faults.unwrap_or(Faults::ALL).only(runner.kinds());
+    let supported = narrow.faults.unwrap_or(Faults::ALL).only(runner.properties.kinds);
     let allowed = shape.kinds().only(supported);
     let mut kinds = swarm(allowed, c);
-    let certain = if runner.properties().has_costly_runs { certain_kind(allowed, c) } else { None };
+    let certain = if runner.has_costly_runs() { certain_kind(allowed, c) } else { None };
     if let Some(kind) = certain {
         kinds.add(kind);
     }
@@ -128,16 +127,14 @@ fn generate(
     case.faults = std::mem::take(&mut faults.plan);
 
     // A clock fault decides whether a case can start from a snapshot, so a certain one is added
-    // before `vary_case`. Any other certain fault is added afterwards, and only if `vary_case` has
-    // not added a fault that only services have.
+    // before the simulator varies the case. Any other certain fault is added afterwards, and only
+    // if the simulator has not added a kind of its own.
     let certain = if narrow.max_faults.is_none() { certain } else { None };
     let is_early = is_batched && certain.is_some_and(|kind| faults::CLOCKS.has(kind));
     if is_early && let Some(kind) = certain {
         add_certain_fault(scenario, &mut case, kind, &mut faults, c);
     }
-    if timed {
-        scenario.vary_case(&mut case);
-    }
+    runner.simulator.vary(&mut case);
     if !is_early
         && let Some(kind) = certain
         && !case.faults.iter().any(Fault::is_service_only)
@@ -152,7 +149,7 @@ fn generate(
 /// Adds a fault of this kind during a call. It tries several calls, because one may go to a machine
 /// that does not allow the kind.
 fn add_certain_fault(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     case: &mut AnyCase,
     kind: FaultKind,
     builder: &mut PlanBuilder<'_>,
@@ -161,7 +158,7 @@ fn add_certain_fault(
     for _ in 0..RETARGET_TRIES {
         let others = case.faults.clone();
         builder.add_during_call(case, kind, c);
-        if scenario.admits_faults(case) {
+        if scenario.admits(case) {
             return;
         }
         case.faults = others;
@@ -180,7 +177,7 @@ fn may_reboot(shape: &Shape, seed: Seed, narrow: &CaseOptions) -> bool {
 
 /// Generates new network settings and faults, for a run that branches off from this case.
 pub(crate) fn alternative_faults(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     case: &AnyCase,
     seed: u64,
 ) -> FaultSchedule {
@@ -211,12 +208,12 @@ pub(crate) fn alternative_faults(
 /// Generates `count` operations. The caller must still adapt them to a cluster with
 /// `Scenario::fit`.
 pub(crate) fn unfitted_ops(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     count: usize,
     c: &mut SeededChoices,
 ) -> Vec<AnyOp> {
     let draw = scenario.op();
-    (0..count).map(|_| expect_value(draw(c.runner()))).collect()
+    (0..count).map(|_| expect_value(draw(c.runner())).current()).collect()
 }
 
 /// The network settings and placed faults of a run.
@@ -227,7 +224,7 @@ pub(crate) struct FaultSchedule {
 
 /// Removes the last calls, and then individual faults, until the scenario accepts the case. This is
 /// needed because `Scenario::valid` can reject a case that is within the scenario's shape.
-fn trim_until_valid(scenario: &dyn Erased, case: &mut AnyCase) {
+fn trim_until_valid(scenario: &dyn CaseSpace, case: &mut AnyCase) {
     if scenario.valid(case) {
         return;
     }
@@ -301,7 +298,7 @@ pub(crate) fn clamp_call_time(case: &AnyCase, nanos: u64) -> Duration {
 
 /// Generates the calls, most of which start before `busy`.
 fn calls(
-    scenario: &dyn Erased,
+    scenario: &dyn CaseSpace,
     shape: &Shape,
     nodes: &[AnyConfig],
     busy: Duration,
@@ -327,7 +324,7 @@ fn calls(
     let mut calls = Vec::with_capacity(times.len());
     for (id, at) in times.into_iter().enumerate() {
         let client = c.below(u64::from(shape.clients.max(1))) as u16;
-        let mut op = expect_value(draw(c.runner()));
+        let mut op = expect_value(draw(c.runner())).current();
         scenario.fit(&mut op, nodes);
         let to = c.pick(&entries[usize::from(client)]);
         calls.push(Call { id: id as u32, at, client, to, op });

@@ -6,7 +6,7 @@ use super::story;
 use crate::campaign::Single;
 use crate::case::erased::AnyCase;
 use crate::case::repro::Repro;
-use crate::case::runner::Runner;
+use crate::case::runner::{Runner, size};
 use crate::case::text;
 use crate::run::traced::Traced;
 use crate::shrink::Shrunk;
@@ -21,14 +21,14 @@ pub(crate) fn describe_single(runner: Runner<'_>, single: Single, flags: &[Strin
     let Single { case, run, report } = single;
     let story = story::tell_run(runner, &run, &case);
 
-    let failure = describe(runner, unshrunk(runner, case), run);
+    let failure = describe(runner, unshrunk(case), run);
     let new_failure = failure.filter(|_| report.known.is_empty());
     Rerun { report, story, exhibit: new_failure.map(|failure| failure.with_origin(flags)) }
 }
 
 /// Wraps a case that the shrinker has not seen.
-pub(crate) fn unshrunk(runner: Runner<'_>, case: AnyCase) -> Shrunk<AnyCase> {
-    let size = runner.size(&case);
+pub(crate) fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {
+    let size = size(&case);
     Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false }
 }
 
@@ -54,7 +54,8 @@ pub(crate) fn without_story(
     digest: u64,
 ) -> Option<Counterexample> {
     let written = text::CaseFile::new(&shrunk.case).ok()?;
-    let repro = Repro::open(anomaly, digest, written).on(runner.engine_name()).to_text().ok()?;
+    let repro =
+        Repro::open(anomaly, digest, written).on(runner.properties.engine).to_text().ok()?;
 
     let story = vec![NO_STORY.to_owned()];
     Some(Counterexample { story, repro, cut_short: true, ..bare(runner, shrunk, anomaly, digest) })
@@ -90,6 +91,6 @@ fn bare(
 /// Returns the text of an open repro for a run. Returns `None` if it did not fail.
 pub(crate) fn repro_of(runner: Runner<'_>, case: &AnyCase, run: &Traced) -> Option<String> {
     let (anomaly, written) = (run.outcome.verdict.anomaly()?, text::CaseFile::new(case).ok()?);
-    let repro = Repro::open(anomaly, run.outcome.digest, written).on(runner.engine_name());
+    let repro = Repro::open(anomaly, run.outcome.digest, written).on(runner.properties.engine);
     Some(repro.to_text().unwrap_or_default() + &runner.context(case, run).to_text())
 }

@@ -1,10 +1,10 @@
-//! What a search asks of an engine that schedules its own cases, and what that engine answers.
+//! What a search asks of a simulator that schedules its own cases, and what that one answers.
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use world::{Call, Fault, Faults, Network};
+use world::{Call, Case, Fault, Faults, Network};
 
-/// The limits within which [`Engine::schedule`](crate::Engine::schedule) chooses.
+/// The limits within which a simulator's scheduler chooses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Brief {
     /// The kinds of faults.
@@ -15,7 +15,7 @@ pub struct Brief {
     pub first_read: usize,
 }
 
-/// The parts of a case that [`Engine::schedule`](crate::Engine::schedule) has chosen.
+/// The parts of a case that a simulator's scheduler has chosen.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Scheduled {
     /// See [`world::Case::heal_at`].
@@ -28,4 +28,16 @@ pub struct Scheduled {
     pub calls: Vec<Call<usize>>,
     /// The faults.
     pub faults: Vec<Fault>,
+}
+
+impl Scheduled {
+    /// Returns a case with these parts. Returns `None` if it lacks the operation of a call.
+    pub fn apply<Op: Clone, Config>(self, case: Case<Op, Config>) -> Option<Case<Op, Config>> {
+        let Self { heal_at, end_at, network, calls, faults } = self;
+        let call = |Call { id, at, client, to, op }: Call<usize>| {
+            Some(Call { id, at, client, to, op: case.calls.get(op)?.op.clone() })
+        };
+        let calls = calls.into_iter().map(call).collect::<Option<_>>()?;
+        Some(Case { heal_at, end_at, network, calls, faults, ..case })
+    }
 }

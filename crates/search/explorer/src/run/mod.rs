@@ -1,9 +1,9 @@
-//! One run of one case: the [`Scenario`](scenario::Scenario) that users write, the interface to
-//! the engine that runs it, and its outcome. This layer is generic over the node type.
+//! One run of one case: the [`Scenario`](scenario::Scenario) that users write, a run's options,
+//! and its result. This layer is generic over the node type.
 
 pub mod abandon;
 pub(crate) mod brief;
-pub mod engine;
+pub(crate) mod catalog_entry;
 pub(crate) mod focus;
 pub mod logs;
 pub mod look;
@@ -12,7 +12,6 @@ pub(crate) mod outcome;
 pub(crate) mod panic;
 pub(crate) mod pending;
 pub mod planted;
-pub(crate) mod properties;
 pub(crate) mod round_trip;
 pub mod scenario;
 pub(crate) mod shape;

@@ -1,4 +1,4 @@
-//! A recorded run, with the facts that an engine can add to its events.
+//! The result of a run, whichever simulator has made it.
 
 use super::outcome::{Outcome, Record};
 use serde::{Deserialize, Serialize};
@@ -58,7 +58,7 @@ pub struct Exchange {
     pub received_at: Option<u64>,
 }
 
-/// A recorded run, with the extra data that its engine provides.
+/// The result of a run. All but its outcome and its data may be empty, unless the run is recorded.
 pub struct Traced {
     /// The outcome of the run.
     pub outcome: Outcome,
@@ -78,7 +78,7 @@ pub struct Traced {
     pub witnesses: BTreeMap<String, String>,
     /// The reason why the run's pass proves nothing, if the engine knows of one.
     pub unchecked: Option<String>,
-    /// The engine's own data, for its other methods and its scenario.
+    /// The simulator's own data, for its other methods.
     pub data: Rc<dyn Any>,
 }
 
@@ -95,5 +95,11 @@ impl From<(Outcome, Record)> for Traced {
             unchecked: None,
             data: Rc::new(()),
         }
+    }
+}
+
+impl From<Outcome> for Traced {
+    fn from(outcome: Outcome) -> Self {
+        (outcome, Record::default()).into()
     }
 }

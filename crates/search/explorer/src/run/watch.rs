@@ -1,4 +1,4 @@
-//! Options for one run on the heap engine: what to collect, and how to control it.
+//! Options for one run: why it is made, what to collect, and how to control it.
 
 use super::look::Seen;
 use super::round_trip::FirstLoss;
@@ -8,11 +8,31 @@ use std::time::Duration;
 use world::parts::{Control, Decisions};
 use world::{Fault, Network, Outline};
 
-/// What to collect from a run besides its outcome.
+/// The reason for a run, which determines its detail, and whether it may start from a snapshot.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Purpose {
+    /// The run decides a verdict, or is shown as a trace. It never starts from a snapshot.
+    #[default]
+    Story,
+    /// As for `Story`, with the log lines that `RUST_LOG` selects.
+    StoryWithLogs,
+    /// The run is a search's first try of a case.
+    Search,
+    /// The run guides the shrinker, and is never shown. Its result may be that of an earlier run.
+    Shrinking,
+    /// The run is compared with another run, so it may record extra events.
+    Comparing,
+    /// The run is shown beside the trace of a similar case.
+    Contrast,
+}
+
+/// The options of a run. Only the heap engine obeys the private ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Watch<'a> {
+    /// The reason for the run.
+    pub purpose: Purpose,
     /// Whether to record every event.
-    pub(crate) record: bool,
+    pub record: bool,
     /// Receives the outline of the run.
     pub(crate) sketch: Option<&'a Mutex<Outline>>,
     /// Overrides the engine's step limit.

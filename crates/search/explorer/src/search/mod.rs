@@ -4,8 +4,8 @@
 //! - A random case is generated from its seed, by [`generate`](crate::generate).
 //! - A *scheduled* case gets a `workload` of conflicting operations, and a `scheduler` chooses its
 //!   times and faults during the run. The result is an ordinary case, which replays without the
-//!   scheduler. That scheduler is for the heap engine, and the engine for services has its own
-//!   (`delegated`). On other engines, such a case keeps the times and faults of a random one.
+//!   scheduler. That scheduler is for the heap engine, and another simulator may have its own
+//!   (`delegated`). Otherwise such a case keeps the times and faults of a random one.
 //! - The `sweep` systematically tries faults and message orders on a few small workloads.
 //!
 //! No case of a search depends on the outcome of another, so threads and shards can divide it
@@ -24,14 +24,17 @@ pub use sweep::Swept;
 
 pub(crate) use sweep::Sweep;
 
-use crate::case::erased::{AnyCase, Erased, typed};
+use crate::case::erased::{AnyCase, typed};
+use crate::case::protocol::Protocol;
 use crate::case::repeat;
 use crate::case::runner::Runner;
+use crate::case::simulator::Simulator;
 use crate::generate::seeds::{batched_seed, pool_of, scheduled_seed, seed_of};
 use crate::generate::{CaseOptions, DISKS, SeededChoices, from_seed};
-use crate::run::engine::Judged;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::{CaseFor, Scenario};
+use crate::run::traced::Traced;
+use crate::run::watch::Purpose;
 use checkers::{Anomaly, Verdict};
 use space::Space;
 use strategy::RANDOM_PREFIX;
@@ -45,15 +48,15 @@ impl Strategy {
     /// Returns the seed of the case with this index. This is not used for a sweep. A search with
     /// costly runs has few cases, so it skips the all-random ones with which other searches start.
     pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, mut index: u64) -> Seed {
-        let skips_prefix = self != Self::Random && runner.properties().has_costly_runs;
+        let skips_prefix = self != Self::Random && runner.has_costly_runs();
         if skips_prefix {
-            match runner.scenario().planned_seed(index) {
+            match runner.simulator.planned_seed(index) {
                 Ok(planned) => return planned,
                 Err(among_others) => index = among_others.saturating_add(RANDOM_PREFIX),
             }
         }
 
-        let is_random = if skips_prefix && runner.scenario().favors_scheduler() {
+        let is_random = if skips_prefix && runner.properties.favors_scheduler {
             index % FAVORED_PERIOD == FAVORED_PERIOD - 1
         } else {
             self.is_random(index)
@@ -71,12 +74,12 @@ impl Strategy {
 /// Generates the case of a seed. This runs the protocol if the case is a scheduled one, because its
 /// times and faults are chosen during a run.
 pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &CaseOptions) -> CaseFor<S> {
-    typed::<S>(&case_of(scenario, seed, narrow))
+    typed(&case_of(&Protocol::new(scenario, narrow.engine.as_ref()), seed, narrow))
 }
 
 /// Generates the case of any seed, random or scheduled.
-pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -> AnyCase {
-    let (case, _) = Search::new(scenario, narrow).generate(seed);
+pub(crate) fn case_of(simulator: &dyn Simulator, seed: Seed, narrow: &CaseOptions) -> AnyCase {
+    let (case, _) = Search::new(simulator, narrow).generate(seed);
     case
 }
 
@@ -93,7 +96,7 @@ pub(crate) enum Replay {
 /// A case that a search has run.
 pub(crate) struct Tried {
     pub(crate) case: AnyCase,
-    pub(crate) judged: Judged,
+    pub(crate) run: Traced,
     pub(crate) replay: Replay,
 }
 
@@ -107,9 +110,9 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(scenario: &'a dyn Erased, narrow: &'a CaseOptions) -> Self {
-        let runner = narrow.runner(scenario);
-        let space = Space::new(scenario, narrow);
+    pub(crate) fn new(simulator: &'a dyn Simulator, narrow: &'a CaseOptions) -> Self {
+        let runner = narrow.runner(simulator);
+        let space = Space::new(runner, narrow);
         Self { runner, space, pool: CachedPool::default(), cursor: sweep::Cursor::default() }
     }
 
@@ -127,19 +130,17 @@ impl<'a> Search<'a> {
         let runner = self.runner;
         let (case, mut first) = self.generate(seed);
         if first.is_none() && runner.has_snapshots() {
-            let is_cold = false;
-            first = Some(runner.judge_for_search(&case, is_cold));
+            first = Some(runner.with(Purpose::Search).run(&case));
         }
 
         let mut replay = Replay::Unconfirmed;
-        let mut judged = match first {
+        let mut run = match first {
             Some(first) if first.outcome.verdict.anomaly().is_some_and(is_trusted) => {
-                return Tried { case, judged: first, replay: Replay::Confirmed };
+                return Tried { case, run: first, replay: Replay::Confirmed };
             }
             Some(first) if first.outcome.verdict.holds() && !replays => first,
             first => {
-                let is_cold = true;
-                let mut cold = runner.judge_for_search(&case, is_cold);
+                let mut cold = runner.run(&case);
                 if let Some(first) = first {
                     replay = self.compare_runs(seed, &case, &first.outcome, &mut cold.outcome);
                 }
@@ -150,9 +151,9 @@ impl<'a> Search<'a> {
         // Metrics should describe ordinary runs, not those that the scheduler has prolonged.
         let is_scheduled = pool_of(seed).is_some();
         if is_scheduled {
-            judged.outcome.samples.clear();
+            run.outcome.samples.clear();
         }
-        Tried { case, judged, replay }
+        Tried { case, run, replay }
     }
 
     /// Compares a run under the scheduler or from a snapshot with its replay. The search reports
@@ -165,7 +166,7 @@ impl<'a> Search<'a> {
         replayed: &mut Outcome,
     ) -> Replay {
         // Only the heap engine promises that a replay equals the first run.
-        if self.runner.engine().is_none() {
+        if self.runner.is_heap() {
             return match repeat::check_replay(self.runner, case, first, replayed) {
                 Ok(()) => Replay::Unconfirmed,
                 Err(difference) => Replay::Differs(difference),
@@ -176,7 +177,7 @@ impl<'a> Search<'a> {
         }
 
         // Unless a faulty snapshot explains it, a failure that vanishes must not count as a pass.
-        if !self.runner.blame_snapshots(case)
+        if !self.runner.simulator.blame_snapshots(case)
             && replayed.verdict.holds()
             && let Some(anomaly) = first.verdict.anomaly()
         {
@@ -192,12 +193,12 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the case of a seed, and its outcome if it has run under the scheduler.
-    pub(crate) fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Judged>) {
+    pub(crate) fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Traced>) {
         let space = &self.space;
-        if let Some(case) = space.scenario.planned_case(seed) {
+        if let Some(case) = self.runner.simulator.planned_case(seed) {
             return (case, None);
         }
-        let random = || from_seed(space.scenario, seed, space.narrow);
+        let random = || from_seed(self.runner, seed, space.narrow);
         // Only random cases support limits on their size, and only a scheduled seed has a pool.
         if space.narrow.limits_size() {
             return (random(), None);
@@ -207,21 +208,23 @@ impl<'a> Search<'a> {
         };
 
         let pool = self.pool.get(space, key);
-        if let Some((case, outcome)) = delegated::run(self.runner, space, pool, seed) {
-            return (case, Some(outcome));
+        if self.runner.is_heap() {
+            return match scheduled::run(&self.runner, space, pool, seed) {
+                Some((case, outcome)) => (case, Some(outcome.into())),
+                None => (random(), None),
+            };
         }
-        if space.narrow.engine.is_some() {
-            let mut case = random();
-            // Conflicting operations from the pool may all be reads, so that a disk fault has no
-            // effect. Keep the random operations if only disk faults are allowed.
-            let needs_writes = !space.allowed.is_empty() && space.allowed.without(DISKS).is_empty();
-            if !needs_writes {
-                pool.contend(space, &mut case, &mut SeededChoices::new(!seed.0));
-            }
-            return (case, None);
+        if let Some((case, run)) = delegated::run(self.runner, space, pool, seed) {
+            return (case, Some(run));
         }
 
-        let scheduled = scheduled::run(&self.runner, space, pool, seed);
-        scheduled.map_or_else(|| (random(), None), |(case, outcome)| (case, Some(outcome.into())))
+        let mut case = random();
+        // Conflicting operations from the pool may all be reads, so that a disk fault has no
+        // effect. Keep the random operations if only disk faults are allowed.
+        let needs_writes = !space.allowed.is_empty() && space.allowed.without(DISKS).is_empty();
+        if !needs_writes {
+            pool.contend(space, &mut case, &mut SeededChoices::new(!seed.0));
+        }
+        (case, None)
     }
 }

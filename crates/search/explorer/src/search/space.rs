@@ -1,7 +1,9 @@
 //! The space of cases that a strategy may propose. Generates fault-free cases, and limits the
 //! faults that can be added to them.
 
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::AnyCase;
+use crate::case::runner::Runner;
+use crate::case::space::CaseSpace;
 use crate::generate::{CaseOptions, MAX_DELAY, from_seed};
 use crate::run::shape::Shape;
 use node::NodeId;
@@ -11,17 +13,19 @@ use world::{Fault, FaultKind, Faults, Kind, Place, Profile, Seed};
 const MOST_FAULTS: usize = 14;
 
 pub(super) struct Space<'a> {
-    pub(super) scenario: &'a dyn Erased,
+    runner: Runner<'a>,
+    pub(super) scenario: &'a dyn CaseSpace,
     pub(super) narrow: &'a CaseOptions,
     pub(super) shape: Shape,
     pub(super) allowed: Faults,
 }
 
 impl<'a> Space<'a> {
-    pub(super) fn new(scenario: &'a dyn Erased, narrow: &'a CaseOptions) -> Self {
+    pub(super) fn new(runner: Runner<'a>, narrow: &'a CaseOptions) -> Self {
+        let scenario = runner.scenario();
         let shape = scenario.shape();
         let allowed = shape.kinds().only(narrow.faults.unwrap_or(Faults::ALL));
-        Self { scenario, narrow, shape, allowed }
+        Self { runner, scenario, narrow, shape, allowed }
     }
 
     /// Returns whether a case is valid for the scenario, and small enough to be useful.
@@ -50,7 +54,7 @@ impl<'a> Space<'a> {
     pub(super) fn calm(&self, seed: Seed, calls: u16) -> AnyCase {
         let (faults, max_calls) = (Some(Faults::NONE), Some(calls));
         let narrow = CaseOptions { faults, max_calls, ..self.narrow.clone() };
-        from_seed(self.scenario, seed, &narrow)
+        from_seed(self.runner, seed, &narrow)
     }
 }
 

@@ -1,12 +1,17 @@
 //! Edits that remove a part of a case and keep the rest consistent.
 
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::AnyCase;
+use crate::case::space::CaseSpace;
 use node::NodeId;
 use world::{Case, Fault, Kind, Origin, Place};
 
 /// Returns a copy of the case with a node removed, along with that node's calls and faults. Returns
 /// `None` if the scenario does not allow the removal.
-pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) -> Option<AnyCase> {
+pub(super) fn without_node(
+    scenario: &dyn CaseSpace,
+    case: &AnyCase,
+    node: NodeId,
+) -> Option<AnyCase> {
     let mut case = AnyCase { nodes: scenario.without_node(&case.nodes, node)?, ..case.clone() };
     case.faults.retain(|fault| !depends_on(fault, node));
     case.faults.iter_mut().for_each(|fault| remove_from(fault, node));

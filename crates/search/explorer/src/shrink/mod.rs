@@ -9,7 +9,7 @@
 //! A *candidate* is an edited copy of the best case so far, and replaces it if it fails in the same
 //! way. This file orders the passes and judges candidates. The submodules propose them.
 //!
-//! A scenario with slow runs has a quick pass of its own, which comes first. If a search is waiting
+//! A simulator with slow runs has a quick pass of its own, which comes first. If a search is waiting
 //! for the result and that pass leaves a small case, the other passes are skipped.
 //!
 //! To *pin* a call or a fault is to fix it at the time at which it happened, so that removing other
@@ -40,12 +40,15 @@ pub(crate) use effort::Deadline;
 pub(crate) use simpler::simpler;
 
 use crate::case::erased::{AnyCase, erase, typed};
-use crate::case::runner::Runner;
+use crate::case::protocol::Protocol;
+use crate::case::runner::{Runner, size};
+use crate::case::simulator::{Candidates, Pass};
 use crate::run::abandon::unless_abandoned;
-use crate::run::outcome::{Outcome, Record};
-use crate::run::scenario::{Candidates, CaseFor, Pass, Scenario};
+use crate::run::outcome::Outcome;
+use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature::panic_location;
 use crate::run::traced::Traced;
+use crate::run::watch::Purpose;
 use node::Map;
 use ops::{Pool, own_draws};
 use proptest::test_runner::TestRunner;
@@ -92,7 +95,7 @@ const ANCHOR_RUNS: u64 = 20;
 /// How hard the shrinker tries.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Depth {
-    /// A test is waiting for the result, so the scenario's quick pass and its limit of runs apply.
+    /// A test is waiting for the result, so the simulator's quick pass and its limit of runs apply.
     Quick,
     Thorough,
 }
@@ -101,14 +104,15 @@ pub(crate) enum Depth {
 /// with `signature` is returned unchanged.
 #[doc(alias = "minimize")]
 pub fn shrink<S: Scenario>(scenario: &S, case: CaseFor<S>, signature: &str) -> Shrunk<CaseFor<S>> {
-    let runner = Runner::new(scenario, None);
+    let protocol = Protocol::new(scenario, None);
+    let runner = Runner::new(&protocol);
     let effort = Effort::default();
-    let case = erase::<S::Node>(&case);
+    let case = erase(&case);
     let deadline = Deadline::new(&effort);
 
     let small = shrink_case(runner, case, signature, deadline, Depth::Thorough);
     let Shrunk { case, runs, steps, before, after, cut_short } = small;
-    Shrunk { case: typed::<S>(&case), runs, steps, before, after, cut_short }
+    Shrunk { case: typed(&case), runs, steps, before, after, cut_short }
 }
 
 /// Implements [`shrink`] for any engine.
@@ -119,10 +123,10 @@ pub(crate) fn shrink_case(
     deadline: Deadline<'_>,
     depth: Depth,
 ) -> Shrunk<AnyCase> {
-    let runner = runner.for_shrinking();
+    let runner = runner.with(Purpose::Shrinking);
     let first = Rc::new(runner.trace(&case));
     let outcome = &first.outcome;
-    let (calls, faults) = runner.size(&case);
+    let (calls, faults) = size(&case);
     let before = (calls, faults + first.record.drawn.len());
 
     let steps = match outcome.steps {
@@ -131,7 +135,7 @@ pub(crate) fn shrink_case(
     };
     let bounded = runner.with_step_limit(steps);
     let max_runs = match depth {
-        Depth::Quick => runner.scenario().shrink_runs().unwrap_or(MAX_RUNS),
+        Depth::Quick => runner.properties.shrink_runs.unwrap_or(MAX_RUNS),
         Depth::Thorough => MAX_RUNS,
     };
     let mut shrinker = Shrinker {
@@ -152,7 +156,7 @@ pub(crate) fn shrink_case(
     let cut_short = unless_abandoned(|| shrinker.run_passes(runner, case, depth)).unwrap_or(true);
 
     let Shrinker { best: case, runs, steps, .. } = shrinker;
-    let after = runner.size(&case);
+    let after = size(&case);
     Shrunk { case, runs, steps, before, after, cut_short }
 }
 
@@ -202,10 +206,7 @@ impl<'a> Shrinker<'a> {
         }
 
         let cut_short = self.is_exhausted();
-        if cut_short
-            && unbounded.scenario().has_slow_runs()
-            && unbounded.size(&quick) == unbounded.size(&self.best)
-        {
+        if cut_short && unbounded.has_slow_runs() && size(&quick) == size(&self.best) {
             // The unfinished passes have removed nothing, and the quick result is already anchored.
             self.best = quick;
         } else if !is_done {
@@ -218,14 +219,14 @@ impl<'a> Shrinker<'a> {
         cut_short
     }
 
-    /// Runs the scenario's quick pass, if it has one. Returns whether the result is small.
+    /// Runs the simulator's quick pass, if it has one. Returns whether the result is small.
     fn run_quickly(&mut self) -> bool {
-        if !self.runner.scenario().has_slow_runs() {
+        if !self.runner.has_slow_runs() {
             return false;
         }
         self.drop_nodes();
         self.own_pass(Pass::Quick);
-        let (calls, faults) = self.runner.size(&self.best);
+        let (calls, faults) = size(&self.best);
         calls + faults <= FEW_PARTS
     }
 
@@ -268,7 +269,7 @@ impl<'a> Shrinker<'a> {
     /// Removes and simplifies parts until nothing changes.
     fn reduce(&mut self) {
         loop {
-            self.deadline.report_best(self.runner.size(&self.best));
+            self.deadline.report_best(size(&self.best));
             let before = self.best.clone();
             self.drop_faults();
             self.pin_calls();
@@ -291,7 +292,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Runs a pass that the scenario implements itself.
+    /// Runs a pass that the simulator implements itself.
     fn own_pass(&mut self, pass: Pass) {
         if self.is_exhausted() {
             return;
@@ -300,18 +301,18 @@ impl<'a> Shrinker<'a> {
         let case = self.best.clone();
         let offer = &mut |case: &AnyCase| {
             let fails = self.offer(case.clone());
-            self.deadline.report_best(runner.size(&self.best));
+            self.deadline.report_best(size(&self.best));
             fails
         };
         let with = Candidates { trace: &|case| runner.trace(case), offer };
-        runner.scenario().shrink_pass(pass, &case, with);
+        runner.simulator.shrink_pass(pass, &case, with);
     }
 
     /// Returns the record of the best case, or an empty one if no candidate can run any more.
     fn record_best(&mut self) -> Rc<Traced> {
         if self.is_exhausted() {
-            return Rc::new((self.recorded.run.outcome.clone(), Record::default()).into());
-        } else if self.recorded.case != self.best || !self.runner.properties().has_costly_runs {
+            return Rc::new(self.recorded.run.outcome.clone().into());
+        } else if self.recorded.case != self.best || !self.runner.has_costly_runs() {
             let run = Rc::new(self.runner.trace(&self.best));
             self.recorded = Recorded { case: self.best.clone(), run };
         }

@@ -30,11 +30,10 @@ pub(super) struct Moves<'a> {
 
 impl<'a> Moves<'a> {
     pub(super) fn new(runner: Runner<'a>, seed: Seed, events: Vec<TraceEvent>) -> Self {
-        let narrow =
-            CaseOptions { engine: runner.engine(), max_calls: Some(1), ..CaseOptions::default() };
-        let cases = (0..48).map(|seed| from_seed(runner.scenario(), Seed(seed), &narrow));
+        let narrow = CaseOptions { max_calls: Some(1), ..CaseOptions::default() };
+        let cases = (0..48).map(|seed| from_seed(runner, Seed(seed), &narrow));
         let drawn = cases.map(|case| AnyCase { network: case.network.calm(), ..case }).collect();
-        Self { runner, shape: runner.shape(), rng: Rng::new(seed.0), drawn, events }
+        Self { runner, shape: runner.simulator.shape(), rng: Rng::new(seed.0), drawn, events }
     }
 
     /// Returns a copy of the case with a few random changes. About half of the time, this also
@@ -134,7 +133,7 @@ impl<'a> Moves<'a> {
                 // Do not move a fault that loses a node permanently: the scenario may not allow
                 // losing the new node.
                 Kind::BitRot { permanent: true, .. } => continue,
-                kind if self.runner.engine().is_none() && RESTARTS.has(kind.kind()) => {
+                kind if self.runner.is_heap() && RESTARTS.has(kind.kind()) => {
                     if let [only] = &mut kind.nodes_mut()[..] {
                         **only = node;
                     }
@@ -257,7 +256,7 @@ impl<'a> Moves<'a> {
     }
 
     fn allows(&self, kind: &Kind) -> bool {
-        self.shape.kinds().only(self.runner.kinds()).has(kind.kind())
+        self.shape.kinds().only(self.runner.properties.kinds).has(kind.kind())
     }
 
     fn direction(&mut self) -> Direction {

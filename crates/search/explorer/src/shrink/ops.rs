@@ -9,8 +9,9 @@
 //!    also covers operations that came from a search strategy, a fuzzer or a file.
 
 use super::Shrinker;
-use crate::case::erased::{AnyCase, AnyOp, Erased, test_runner};
+use crate::case::erased::{AnyCase, AnyOp, test_runner};
 use crate::case::runner::Runner;
+use crate::case::space::CaseSpace;
 use crate::run::panic::catch;
 use history::sort::SortIndirectly as _;
 use node::{Map, Rng};
@@ -66,8 +67,8 @@ impl Words {
 pub(super) struct Pool(Vec<(Words, AnyOp)>);
 
 impl Pool {
-    fn of(scenario: &dyn Erased) -> Self {
-        let (draw, mut runner, mut rng) = (scenario.op_tree(), test_runner(0), Rng::new(0));
+    fn of(scenario: &dyn CaseSpace) -> Self {
+        let (draw, mut runner, mut rng) = (scenario.op(), test_runner(0), Rng::new(0));
         let mut ops = Vec::new();
         for nth in 0..DRAWS {
             // A filtered strategy can panic when it finds no acceptable simplification.
@@ -115,13 +116,13 @@ impl Pool {
 /// from the case's seed.
 pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> Map<u32, TestRunner> {
     let (scenario, mut draws) = (runner.scenario(), Map::new());
-    let shape = runner.shape();
+    let shape = runner.simulator.shape();
     // A seed draws the cluster first, and then one operation after another.
     let (draw, mut state) = (scenario.op(), test_runner(case.seed.0));
     let _cluster = scenario.cluster(&shape, &mut state);
     for _ in 0..shape.calls {
         let before = state.clone();
-        let Ok(mut op) = draw(&mut state) else { break };
+        let Ok(mut op) = draw(&mut state).map(|tree| tree.current()) else { break };
         scenario.fit(&mut op, &case.nodes);
         for call in case.calls.iter().filter(|call| call.op == op) {
             draws.insert(call.id, before.clone());
@@ -139,7 +140,7 @@ impl Shrinker<'_> {
         if let Some(state) = self.draws.get(&self.best.calls[index].id).cloned() {
             let _exhausted = catch(|| self.shrink_tree(index, state));
         }
-        let is_expensive = self.runner.engine().is_some_and(|engine| !engine.sees_effects());
+        let is_expensive = !self.runner.properties.sees_effects;
         let similar = if is_expensive { TRIES.0 / 4 } else { TRIES.0 };
         while !self.is_exhausted() {
             let pool = self.pool.get_or_init(|| Pool::of(self.runner.scenario()));
@@ -159,7 +160,7 @@ impl Shrinker<'_> {
     /// fails.
     fn shrink_tree(&mut self, index: usize, mut state: TestRunner) {
         let scenario = self.runner.scenario();
-        let Ok(mut tree) = scenario.op_tree()(&mut state) else { return };
+        let Ok(mut tree) = scenario.op()(&mut state) else { return };
         let mut fails = true;
         for _ in 0..OWN_STEPS {
             if self.is_exhausted() || !if fails { tree.simplify() } else { tree.complicate() } {

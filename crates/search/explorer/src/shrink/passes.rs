@@ -21,7 +21,7 @@ impl Shrinker<'_> {
     /// A program starts an operation some time after its call is due, so each round would move the
     /// call later. Scenarios with programs therefore pin calls in their own passes.
     pub(super) fn pin_calls(&mut self) {
-        if self.runner.scenario().has_slow_runs() {
+        if self.runner.has_slow_runs() {
             return;
         }
         let record = &self.record_best().record;
@@ -185,8 +185,8 @@ impl Shrinker<'_> {
             }
             let run = self.record_best();
             let record = &run.record;
-            let engine = self.runner.engine().zip(injection_event(&record.events, &fault));
-            let own = engine.and_then(|(engine, at)| engine.places_near(&run, at));
+            let injection = injection_event(&record.events, &fault);
+            let own = injection.and_then(|at| self.runner.simulator.places_near(&run, at));
             for place in own.unwrap_or_else(|| adjacent_places(&record.events, &fault)) {
                 if self.edit(|case| case.faults[index].place = place) {
                     break;

@@ -22,8 +22,8 @@ const DEFAULT_DELAY: Duration = Duration::from_millis(50);
 impl Shrinker<'_> {
     /// Tries to replace each timing fault with a delayed message. Returns whether any was replaced.
     pub(super) fn replace_timing_faults(&mut self) -> bool {
-        if !self.runner.properties().has_costly_runs
-            || !self.runner.shape().faults.has(FaultKind::Delay)
+        if !self.runner.has_costly_runs()
+            || !self.runner.simulator.shape().faults.has(FaultKind::Delay)
         {
             return false;
         }
@@ -48,7 +48,7 @@ impl Shrinker<'_> {
         // Just over a round trip, so that a request and its reply can overtake the message.
         let short = 2 * without.network.slowest + Duration::from_millis(1);
 
-        let (_, record) = self.runner.record(&without);
+        let record = self.runner.trace(&without).record;
         let messages = messages(&record.events);
         for by in [short, own, MAX_DELAY] {
             for address in messages.iter().take(MAX_MESSAGES) {

@@ -9,6 +9,7 @@ use super::moves::Moves;
 use super::needs::{causes, without};
 use super::{STEP_FACTOR, Shrinker};
 use crate::case::erased::AnyCase;
+use crate::run::traced::Traced;
 use node::Rng;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};
@@ -38,7 +39,7 @@ impl Shrinker<'_> {
     /// Reduces a number of tries for engines that start a process for each run, because their runs
     /// cost about a hundred times more.
     fn tries(&self, tries: usize) -> usize {
-        let expensive = self.runner.engine().is_some_and(|engine| !engine.sees_effects());
+        let expensive = !self.runner.properties.sees_effects;
         if expensive { tries / 100 } else { tries }
     }
 
@@ -47,7 +48,7 @@ impl Shrinker<'_> {
         if self.is_exhausted() {
             return;
         }
-        let (outcome, record) = self.runner.record(&self.best);
+        let Traced { outcome, record, .. } = self.runner.trace(&self.best);
         if !self.is_same_failure(&outcome) || outcome.steps >= STEP_LIMIT / STEP_FACTOR {
             return;
         }
@@ -86,7 +87,7 @@ impl Shrinker<'_> {
                 (here, steps, idle) = (self.best.clone(), took, 0);
                 self.deadline.report_best((here.calls.len(), here.faults.len()));
             }
-            moves.events = self.runner.record(&here).1.events;
+            moves.events = self.runner.trace(&here).record.events;
         }
     }
 
@@ -99,7 +100,7 @@ impl Shrinker<'_> {
         for index in 0..self.best.faults.len() {
             let kind = self.best.faults[index].kind.kind();
             if causes(&self.best).iter().any(|cause| cause.has(kind)) {
-                moves.events = self.runner.record(&self.best).1.events;
+                moves.events = self.runner.trace(&self.best).record.events;
                 for _ in 0..self.tries(100) {
                     if self.edit(|case| _ = moves.partition(case, index)) {
                         break;
@@ -107,7 +108,7 @@ impl Shrinker<'_> {
                 }
             }
         }
-        moves.events = self.runner.record(&self.best).1.events;
+        moves.events = self.runner.trace(&self.best).record.events;
         causes(&self.best)
     }
 
@@ -126,7 +127,7 @@ impl Shrinker<'_> {
             }
             next.faults.retain(|_| rng.below(8) > 0);
             if self.fails(self.runner, &next).is_some() {
-                let faults = next.faults.len() + self.runner.record(&next).1.drawn.len();
+                let faults = next.faults.len() + self.runner.trace(&next).record.drawn.len();
                 if faults < fewest {
                     (here, fewest) = (next, faults);
                 }

@@ -12,7 +12,7 @@ const SHORT: usize = 32;
 impl Shrinker<'_> {
     /// Removes the last and then the first calls of a long workload, if runs are costly.
     pub(super) fn narrow_calls(&mut self) {
-        if self.best.calls.len() <= SHORT || !self.runner.properties().has_costly_runs {
+        if self.best.calls.len() <= SHORT || !self.runner.has_costly_runs() {
             return;
         }
         self.edit(|case| case.calls.sort_dyn_by_key(|call| call.at));

@@ -3,13 +3,13 @@
 
 use super::replay::replay;
 use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
-use crate::case::erased::Erased;
+use crate::case::engine::Engine;
+use crate::case::protocol::{Erased, Protocol};
 use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
 use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replayed;
-use crate::run::engine::Engine;
 use crate::search::Strategy;
 use node::Map;
 use std::fs;
@@ -75,7 +75,9 @@ impl Drafts {
         }
         let mut stale = repro::below(&self.folder);
         stale.retain(|path| {
-            let run = |text: String| replay(Runner::new(scenario, None), path, &text, false);
+            let run = |text: String| {
+                replay(Runner::new(&Protocol::new(scenario, None)), path, &text, false)
+            };
             !repro::read(path)
                 .and_then(run)
                 .is_ok_and(|result| result.replayed == Replayed::Reproduces)
@@ -86,7 +88,8 @@ impl Drafts {
     /// In a focused campaign, saves a failure even if a case outside the focus has its signature.
     #[must_use]
     pub fn despite_unfocused(mut self, scenario: &dyn Erased, budget: &Budget) -> Self {
-        let runner = Runner::new(scenario, None);
+        let protocol = Protocol::new(scenario, None);
+        let runner = Runner::new(&protocol);
         let is_outside = |path: &PathBuf| {
             let saved = repro::read(path).and_then(|text| repro::parse_any(scenario, path, &text));
             saved.is_ok_and(|saved| !runner.is_in_focus(&saved.case, &runner.judge(&saved.case)))

@@ -3,38 +3,76 @@
 //! A run is *cold* if it starts from the beginning. The shrinker may start its runs from snapshots
 //! instead, so its result counts only once a cold run has failed too.
 
-use crate::campaign::{Broken, Finding};
-use crate::case::erased::{AnyCase, Erased};
+use crate::campaign::{Broken, Finding, SeedToken};
+use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
+use crate::case::simulator::Simulator;
 use crate::case::{repeat, text};
-use crate::generate::CaseOptions;
+use crate::generate::{CaseOptions, from_bytes};
 use crate::report::counterexample::Counterexample;
 use crate::report::describe::{describe, unshrunk, without_story};
 use crate::run::abandon::unless_abandoned;
 use crate::run::traced::Traced;
+use crate::run::watch::Purpose;
 use crate::search::case_of;
 use crate::shrink::{Deadline, Depth, Effort, shrink_case};
+use world::Seed;
 
 /// The maximum number of attempts to make a case fail on a nondeterministic engine.
 const TRIES: u32 = 10;
 
+/// The source of a case that may fail.
+#[derive(Clone, Copy)]
+pub enum CaseSource<'a> {
+    /// The case that this seed generates.
+    Seed(Seed),
+    /// The case of a search's finding, and the token that finds it again.
+    Finding(&'a Finding, SeedToken),
+    /// The case that a fuzzer's bytes decode to.
+    Bytes(&'a [u8]),
+}
+
+/// Describes the failure of a case, with the flags that find it again. Returns `None` if the case
+/// does not fail.
+pub(crate) fn exhibit_source(
+    simulator: &dyn Simulator,
+    source: CaseSource<'_>,
+    narrow: &CaseOptions,
+    effort: Option<&Effort>,
+) -> Result<Option<Counterexample>, Broken> {
+    let runner = Runner::new(simulator);
+    let (exhibit, token) = match source {
+        CaseSource::Seed(seed) => {
+            (exhibit_case(runner, case_of(simulator, seed, narrow), effort)?, seed.into())
+        }
+        CaseSource::Finding(finding, token) => {
+            (Some(exhibit_finding(simulator, finding, narrow, effort)?), token)
+        }
+        // No seed generates this case, so its file names none.
+        CaseSource::Bytes(bytes) => {
+            return exhibit_case(runner, from_bytes(simulator, bytes, narrow), effort);
+        }
+    };
+    Ok(exhibit.map(|exhibit| exhibit.with_origin(&token.flags(narrow))))
+}
+
 /// Shrinks and describes a search's finding.
-pub(crate) fn exhibit_finding(
-    scenario: &dyn Erased,
+fn exhibit_finding(
+    simulator: &dyn Simulator,
     finding: &Finding,
     narrow: &CaseOptions,
     effort: Option<&Effort>,
 ) -> Result<Counterexample, Broken> {
     // If the finding's text cannot be read back, its seed generates the case again.
-    let kept = text::parse_case(scenario, &finding.case);
-    let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
-    let runner = Runner::new(scenario, narrow.engine.as_ref());
+    let kept = text::parse_case(simulator.space(), &finding.case);
+    let case = kept.unwrap_or_else(|_| case_of(simulator, finding.seed, narrow));
+    let runner = Runner::new(simulator);
     let cold_digest = runner.has_snapshots().then_some(finding.digest);
 
     let describe = || shrink_and_describe(runner, case.clone(), effort, cold_digest, Depth::Quick);
     let described = match unless_abandoned(describe) {
         Some(described) => described?,
-        None => without_story(runner, unshrunk(runner, case), &finding.anomaly, finding.digest),
+        None => without_story(runner, unshrunk(case), &finding.anomaly, finding.digest),
     };
     described.ok_or_else(|| Broken::Nondeterminism {
         seed: finding.seed,
@@ -70,7 +108,7 @@ fn shrink_and_describe(
 
     // Confirm the failure. If runs are costly, minimize their number: reuse the run that the
     // shrinker needs anyway, and check only the shrunk case for determinism.
-    let is_thrifty = runner.properties().has_costly_runs && effort.is_some();
+    let is_thrifty = runner.has_costly_runs() && effort.is_some();
     let Some(run) = failing_run(runner, &case, is_thrifty) else { return Ok(None) };
     let first = run.outcome.clone();
     // Checking determinism takes a second run. Skip it if `cold_digest`, which is from an earlier
@@ -80,9 +118,9 @@ fn shrink_and_describe(
     }
 
     // Shrinking needs a deterministic engine. On any other, a candidate might pass by chance.
-    let effort = if runner.is_deterministic() { effort } else { None };
+    let effort = if runner.properties.is_deterministic { effort } else { None };
     let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
-        return Ok(describe(runner, unshrunk(runner, case), run));
+        return Ok(describe(runner, unshrunk(case), run));
     };
     let signature = anomaly.signature();
     let deadline = Deadline::new(effort);
@@ -93,7 +131,7 @@ fn shrink_and_describe(
     let Some(run) = unless_abandoned(|| runner.with_logs().trace(&shrunk.case)) else {
         // The run was abandoned, so report the case without a trace. That needs no further run,
         // because the engine remembers the shrinker's outcomes.
-        let outcome = runner.for_shrinking().judge(&shrunk.case);
+        let outcome = runner.with(Purpose::Shrinking).judge(&shrunk.case);
         let describe = |anomaly| without_story(runner, shrunk, anomaly, outcome.digest);
         return Ok(outcome.verdict.anomaly().and_then(describe).map(of_original));
     };
@@ -102,8 +140,8 @@ fn shrink_and_describe(
     // shrinking starts over.
     let outcome = &run.outcome;
     let is_confirmed =
-        is_thrifty && repeat::agree(outcome, &runner.for_shrinking().judge(&shrunk.case));
-    if !is_confirmed && runner.blame_snapshots(&shrunk.case) {
+        is_thrifty && repeat::agree(outcome, &runner.with(Purpose::Shrinking).judge(&shrunk.case));
+    if !is_confirmed && runner.simulator.blame_snapshots(&shrunk.case) {
         return shrink_and_describe(runner, case, Some(effort), cold_digest, depth);
     }
     if !outcome.verdict.is_violated() {
@@ -120,13 +158,13 @@ fn shrink_and_describe(
 /// engine caches for the shrinker.
 fn failing_run(runner: Runner<'_>, case: &AnyCase, is_thrifty: bool) -> Option<Traced> {
     if is_thrifty {
-        let run = runner.for_shrinking().trace(case);
+        let run = runner.with(Purpose::Shrinking).trace(case);
         if run.outcome.verdict.is_violated() {
             return Some(run);
         }
     }
 
-    let tries = if runner.is_deterministic() { 1 } else { TRIES };
+    let tries = if runner.properties.is_deterministic { 1 } else { TRIES };
     let mut runs = (0..tries).map(|_| runner.with_logs().trace(case));
     runs.find(|run| run.outcome.verdict.is_violated())
 }

@@ -155,6 +155,6 @@ fn continue_from(run: &FailingRun<'_>, step: u64, tried: u32) -> Futures {
         failed += u32::from(run.recurs_in(&outcome.verdict));
     }
 
-    let (_, record) = runner.with_step_limit(step).record(case);
+    let record = runner.with_step_limit(step).trace(case).record;
     Futures { step, events: record.events.len(), failed, tried }
 }

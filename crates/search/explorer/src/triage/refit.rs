@@ -19,7 +19,7 @@ const SEARCH_TIME: Duration = Duration::from_secs(120);
 
 /// Moves a repro's missed faults (those that are no longer injected), and returns its new text.
 ///
-/// An open case of a service that has still drifted then is replaced by a variation that has its
+/// If events are unstable, an open case that has still drifted is replaced by a variation with its
 /// failure. If there is none, the text is unchanged: written anew, it would look like a fix.
 pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
     let mut repro = repro::parse_any(runner.scenario(), path, text)?;
@@ -28,7 +28,7 @@ pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<Strin
 
     let mut run = runner.trace(&repro.case);
     if repro.status == Status::Open
-        && runner.properties().has_unstable_events
+        && runner.properties.has_unstable_events
         && let Replayed::Drifted(_) = Replayed::of(&repro, &run.outcome.verdict)
     {
         let Some(case) = search_nearby(runner, &repro, &run) else { return Ok(text.to_owned()) };
@@ -40,7 +40,7 @@ pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<Strin
     let tables = runner.context(&repro.case, &run).to_text();
     let origin = repro::origin(text).filter(|_| repro.case == saved);
     let written = repro.map(|case| text::CaseFile::new(&case));
-    let written = written.and_then(|repro| repro.on(runner.engine_name()).to_text());
+    let written = written.and_then(|repro| repro.on(runner.properties.engine).to_text());
     let written = written.map(|text| {
         origin.map_or(text.clone(), |origin| repro::with_origin(&text, &origin)) + &tables
     });
@@ -50,14 +50,14 @@ pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<Strin
 /// Moves each fault that is no longer injected to a nearby place at which the case fails with the
 /// saved signature. If there is no such place, picks one at which the fault is at least injected.
 fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
-    let missed = runner.record(&repro.case).1.missed;
+    let missed = runner.trace(&repro.case).record.missed;
     for fault in missed {
         let Some(index) = repro.case.faults.iter().position(|f| f.id == fault.id) else { continue };
         let mut striking = None;
         for place in near(&fault.place) {
             let mut case = repro.case.clone();
             case.faults[index].place = place;
-            let (outcome, record) = runner.record(&case);
+            let Traced { outcome, record, .. } = runner.trace(&case);
             let same = outcome.verdict.anomaly().is_some_and(|anomaly| repro.matches(anomaly));
             if same {
                 striking = Some(case);
@@ -77,7 +77,7 @@ fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
 /// case and of those neighbors.
 fn search_nearby(runner: Runner<'_>, repro: &Repro<AnyCase>, run: &Traced) -> Option<AnyCase> {
     let scenario = runner.scenario();
-    let neighbors = scenario.neighbors(&repro.case, run).into_iter().map(|(_, case)| case);
+    let neighbors = runner.simulator.neighbors(&repro.case, run).into_iter().map(|(_, case)| case);
     let neighbors = Vec::from_iter(neighbors);
 
     // The saved case is the likeliest start, so every second variation is of that.

@@ -6,22 +6,24 @@
 use super::replay::place;
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::case::text::for_engine;
 use crate::report::story::{operation, time};
 #[cfg(doc)]
 use crate::report::why::Why;
 use crate::report::why::{Nearest, Part, Without};
 use crate::run::outcome::Outcome;
+use crate::run::traced::Traced;
+use crate::run::watch::Purpose;
 use crate::shrink::drop_call;
 use checkers::{Anomaly, Verdict};
 use node::NodeId;
 use world::parts::split_history;
-use world::{EventKind, Fault, Kind, Origin, Place, Seed, TraceEvent, describe_with};
+use world::{EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// A recorded run that fails, with the means to run variants of its case.
 pub struct FailingRun<'a> {
     pub(super) runner: Runner<'a>,
-    pub(super) case: AnyCase,
+    /// The failing case.
+    pub case: AnyCase,
     /// The number of steps in the run.
     pub(super) steps: u64,
     /// The run's failure.
@@ -66,7 +68,7 @@ pub struct Variant {
 
 /// Records a run, without its attached history.
 fn record(runner: Runner<'_>, case: &AnyCase) -> (Outcome, Vec<TraceEvent>) {
-    let (outcome, mut record) = runner.record(case);
+    let Traced { outcome, mut record, .. } = runner.trace(case);
     record.events.truncate(split_history(&record.events).0.len());
     (outcome, record.events)
 }
@@ -80,16 +82,6 @@ impl<'a> FailingRun<'a> {
         Some(Self { runner, case, steps: outcome.steps, anomaly, events, names })
     }
 
-    /// Returns the seed of the failing case.
-    pub fn seed(&self) -> Seed {
-        self.case.seed
-    }
-
-    /// Serializes the failing case for its engine. Returns `None` if it cannot be serialized.
-    pub fn case_text(&self) -> Option<String> {
-        for_engine(self.runner.scenario(), &self.case).ok()
-    }
-
     /// Returns whether another run's verdict is the same failure.
     pub fn recurs_in(&self, verdict: &Verdict) -> bool {
         verdict.anomaly().is_some_and(|other| other.signature() == self.anomaly.signature())
@@ -97,7 +89,6 @@ impl<'a> FailingRun<'a> {
 
     /// Runs the case without each of its parts in turn: calls, faults, and then settings.
     pub fn removals(&self, wording: &dyn Wording) -> Vec<Removal> {
-        let scenario = self.runner.scenario();
         let mut removals = Vec::new();
 
         for index in 0..self.case.calls.len() {
@@ -114,7 +105,7 @@ impl<'a> FailingRun<'a> {
 
         // A setting applies from the start, so a run without it shares no prefix with the failing
         // run, and is not worth comparing.
-        for (what, case) in scenario.unusual_settings(&self.case) {
+        for (what, case) in self.runner.simulator.unusual_settings(&self.case) {
             let removal = self.run_without(what, Some(0), case);
             removals.push(Removal { passing: None, ..removal });
         }
@@ -131,9 +122,7 @@ impl<'a> FailingRun<'a> {
         let client = self.name(self.case.client_node(call.client));
         let what = format!("{client}: {}", operation(&self.events, &text));
 
-        // If a client is told only how many calls to make, only its last call can be removed.
-        let is_last = self.case.calls[index + 1..].iter().all(|later| later.client != call.client);
-        if !is_last && scenario.has_counted_calls() {
+        if !scenario.can_drop_call(&self.case, index) {
             let part = Part { what, without: Without::Impossible };
             return Removal { part, start, passing: None, fault: None };
         }
@@ -158,7 +147,7 @@ impl<'a> FailingRun<'a> {
         if !self.runner.scenario().can_run(case) {
             return Without::Impossible;
         }
-        match self.runner.for_shrinking().judge(case).verdict {
+        match self.runner.with(Purpose::Shrinking).judge(case).verdict {
             verdict if self.recurs_in(&verdict) => Without::Same,
             Verdict::Holds => Without::Passes,
             Verdict::Unknown(why) => Without::Otherwise(why),

@@ -14,7 +14,9 @@ use crate::report::replayed::{Checked, NONDETERMINISM, OTHER_PROCESSOR, Replay, 
 use crate::report::story;
 use crate::run::outcome::Outcome;
 use crate::run::traced::Traced;
+use crate::run::watch::Purpose;
 use checkers::Verdict;
+use std::fs;
 use std::path::Path;
 use world::parts::fault_word;
 use world::{Edge, Fault, Place};
@@ -54,7 +56,7 @@ pub(crate) fn check(
     if replayed == Replayed::Passes
         && let Some(how) = drift(&run).or_else(|| context.drift_since(&saved).next())
     {
-        if repro.status == Status::Fixed && runner.properties().has_unstable_events {
+        if repro.status == Status::Fixed && runner.properties.has_unstable_events {
             drifted = Some(how);
         } else {
             replayed = Replayed::Drifted(how);
@@ -154,7 +156,7 @@ struct FailingNeighbor {
     run: Traced,
 }
 
-/// Runs a case's neighbors in order, until one has the saved failure. The engine caches under `key`
+/// Runs a case's neighbors in order, until one has the saved failure. A file named after `key` says
 /// how many leading neighbors have passed, so that later commands skip them.
 fn try_neighbors(
     runner: Runner<'_>,
@@ -164,15 +166,17 @@ fn try_neighbors(
     limit: usize,
 ) -> Neighbors {
     let scenario = runner.scenario();
-    let neighbors = if limit > 0 { scenario.neighbors(&repro.case, run) } else { Vec::new() };
+    let neighbors =
+        if limit > 0 { runner.simulator.neighbors(&repro.case, run) } else { Vec::new() };
     if neighbors.is_empty() {
         return Neighbors { tried: 0, failing: None };
     }
 
     let fails =
         |outcome: &Outcome| outcome.verdict.anomaly().is_some_and(|anomaly| repro.matches(anomaly));
-    let engine = runner.engine();
-    let mut passed = engine.as_ref().map_or(0, |engine| engine.passed_neighbors(key));
+    let file = runner.simulator.neighbors_file(key);
+    let cached = file.as_ref().and_then(|file| fs::read_to_string(file).ok()?.parse().ok());
+    let mut passed = cached.unwrap_or(0);
     let mut tried = 0;
 
     let runnable = neighbors.into_iter().filter(|(_, case)| scenario.can_run(case));
@@ -182,7 +186,7 @@ fn try_neighbors(
             continue;
         }
 
-        let outcome = runner.for_shrinking().judge(&case);
+        let outcome = runner.with(Purpose::Shrinking).judge(&case);
         let is_decided = !matches!(outcome.verdict, Verdict::Unknown(_));
         if fails(&outcome) {
             // That run may have started from a snapshot, so confirm it with one from the start.
@@ -192,10 +196,12 @@ fn try_neighbors(
             }
         } else if is_decided
             && tried == passed + 1
-            && let Some(engine) = &engine
+            && let Some(file) = &file
         {
             passed = tried;
-            engine.keep_passed_neighbors(key, passed);
+            // Ignore a failure: without the file, the neighbors only run again.
+            _ = file.parent().map(fs::create_dir_all);
+            _ = fs::write(file, passed.to_string());
         }
     }
     Neighbors { tried, failing: None }

@@ -5,11 +5,13 @@
 
 use crate::determinism::Leaky;
 use checkers::Verdict;
-use explorer::engine::{Judged, Properties};
-use explorer::{AnyScenario, Budget, CaseOptions, Engine, Outcome, Progress, Record};
+use explorer::engine::Traced;
+use explorer::simulator::{
+    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Watch, to_toml,
+};
+use explorer::{Budget, Outcome, Progress};
 use std::num::NonZero;
-use std::sync::{Arc, Mutex};
-use world::Faults;
+use std::sync::Mutex;
 
 #[derive(Clone, PartialEq, Debug)]
 struct LoggedRun {
@@ -17,61 +19,41 @@ struct LoggedRun {
     is_cold: bool,
 }
 
-/// An engine that logs each run and reports that the case holds, without running its nodes.
-#[derive(Debug, Default)]
+/// A simulator that logs each run and reports that the case holds, without running its nodes.
+#[derive(Default)]
 struct Logger(Mutex<Vec<LoggedRun>>);
 
-impl Logger {
-    fn run(&self, case: &str, is_cold: bool) -> Outcome {
-        self.0.lock().expect("no run panics").push(LoggedRun { case: case.to_owned(), is_cold });
-        Outcome { verdict: Verdict::Holds, ..Outcome::unknown(String::new()) }
-    }
-}
-
-impl Engine for Logger {
-    fn name(&self) -> &'static str {
-        "logger"
-    }
-
-    fn kinds(&self) -> Faults {
-        Faults::NONE
-    }
-
-    fn is_deterministic(&self) -> bool {
-        true
+impl Simulator for Logger {
+    fn space(&self) -> &dyn CaseSpace {
+        &Leaky
     }
 
     fn properties(&self) -> Properties {
-        Properties { has_costly_runs: true, ..Properties::default() }
+        let snapshots = Snapshots::Confirmed;
+        Properties { engine: Some("logger"), cost: Cost::High, snapshots, ..Properties::HEAP }
     }
 
-    fn has_snapshots(&self) -> bool {
-        true
-    }
-
-    fn judge(&self, _: &str, case: &str, _: bool) -> (Outcome, Record) {
-        (self.run(case, true), Record::default())
-    }
-
-    fn judge_for_search(&self, _: &dyn AnyScenario, case: &str, is_cold: bool) -> Judged {
-        self.run(case, is_cold).into()
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced {
+        let case = to_toml(case).expect("a case");
+        let is_cold = watch.purpose != Purpose::Search;
+        self.0.lock().expect("no run panics").push(LoggedRun { case, is_cold });
+        Outcome { verdict: Verdict::Holds, ..Outcome::unknown(String::new()) }.into()
     }
 }
 
 /// Returns the runs of a campaign that starts with a budget of `planned` cases, and doubles it
 /// until `needed` cases have run.
 fn runs(planned: u64, needed: u64) -> Vec<LoggedRun> {
-    let logger = Arc::new(Logger::default());
-    let narrow = CaseOptions { engine: Some(logger.clone()), ..CaseOptions::default() };
-    let budget = Budget { jobs: NonZero::new(1), narrow, ..Budget::seeds(planned) };
+    let logger = Logger::default();
+    let budget = Budget { jobs: NonZero::new(1), ..Budget::seeds(planned) };
 
     let progress = Progress::default();
-    let report = explorer::explore_while(&Leaky, &budget, &progress, &|done| {
+    let report = explorer::explore_while(&logger, &budget, &progress, &|done| {
         (done.cases < needed).then_some(2 * done.cases)
     });
     assert_eq!(report.cases, needed);
 
-    logger.0.lock().expect("no run panics").clone()
+    logger.0.into_inner().expect("no run panics")
 }
 
 #[test]

@@ -11,7 +11,7 @@
 use crate::engine::controls::control_request;
 use crate::engine::processes::{Processes, ask};
 use crate::protocol::{Detail, Ran};
-use crate::scenario::text::parse_case;
+use crate::scenario::ServiceCase;
 use explorer::engine::Exchange;
 use history::requests::{Entry, Serial};
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ const MIN_GENERATED_LEN: usize = 8;
 
 impl Processes {
     /// Sets [`Exchange::differs_from_serial`] in a failing run of `[requests]`.
-    pub(in crate::engine) fn contrast_with_serial(&self, case: &str, ran: &mut Ran) {
+    pub(in crate::engine) fn contrast_with_serial(&self, case: &ServiceCase, ran: &mut Ran) {
         let has_statements = ran.exchanges.iter().any(|exchange| !exchange.is_http);
         let Some(horizon) = ran.horizon.filter(|_| has_statements) else { return };
 
@@ -50,10 +50,10 @@ impl Processes {
     }
 
     /// Makes these requests one at a time on a case's machines, and decodes their traffic.
-    fn decode_serial_run(&self, case: &str, order: Vec<usize>) -> Option<Ran> {
+    fn decode_serial_run(&self, case: &ServiceCase, order: Vec<usize>) -> Option<Ran> {
         let wait = Some(self.options.requests?.wait);
-        let idle = self.idle_request(case)?;
-        let mut request = control_request(&idle, parse_case(&idle.case).ok()?);
+        let idle = self.idle_request(case);
+        let mut request = control_request(&idle, idle.case.clone());
         request.attempt.serial = Some(Serial { order, wait, ..Serial::default() });
         request.detail = Detail::Sources;
 

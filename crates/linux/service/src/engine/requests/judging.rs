@@ -1,17 +1,13 @@
-//! The interface between the engine and a judge of `[requests]`, or the planner of a sweep.
+//! The interface between the engine and a judge of `[requests]`.
 //!
 //! The body of such a test only logs what each command returns. Whether that log is correct depends
 //! on other runs, so the engine hands the case to a [`Judge`], which asks for the logs that it
 //! needs through [`Runs`]. The judge is in the crate `system`, and a Rust test does not compile it.
 
 use crate::evidence::Fact;
-use crate::scenario::sweep::Insight;
-use crate::scenario::{Service, ServiceCase};
 use checkers::{Anomaly, Verdict};
-use explorer::{Engine, Finding};
 use history::requests::{Damage, Entry, Serial};
 use std::fmt::Debug;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// A way to run one case.
@@ -51,22 +47,6 @@ pub trait Runs {
     /// Returns whether the case has the start of the standard serial runs, and thus the same values
     /// from its setup.
     fn shares_start(&self) -> bool;
-}
-
-/// An engine that makes the runs from which a sweep is planned.
-pub trait Rehearsals: Engine {
-    /// Returns the runs of a case, as its judge gets them.
-    fn runs(&self, case: &ServiceCase) -> Box<dyn Runs + '_>;
-
-    /// Runs a case, and returns what its machines did. Returns `None` unless it passes.
-    fn insight(&self, case: &ServiceCase) -> Option<Insight>;
-
-    /// Lets the engine name failures after the cases of this service's sweep.
-    fn set_service(&self, service: &Arc<Service>);
-
-    /// Replaces the random case of a finding with a swept one that has the same signature, if there
-    /// is one. A single fault or hold is easier to understand, and survives edits of the code.
-    fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
 }
 
 /// Decides whether the log of a case is correct.

@@ -19,12 +19,11 @@
 use super::judging::Ruling;
 use crate::engine::processes::{Processes, hash};
 use crate::protocol::{Course, Detail};
-use crate::scenario::text::parse_case;
 use crate::scenario::{ServiceCase, anchors, scenes, sweep};
 use checkers::{Anomaly, Verdict, difference};
+use explorer::Finding;
 use explorer::shrink::edit::drop_call;
 use explorer::signature::add_alias;
-use explorer::{Finding, Scenario as _};
 use history::requests::{Damage, DamageKind, Requests};
 use std::sync::Weak;
 use world::Origin;
@@ -123,15 +122,19 @@ impl Processes {
         }
     }
 
-    /// Returns a finding with its stand-in in place of its case, if it has one.
-    pub(super) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
-        let case = parse_case(&finding.case).ok().filter(|case| !sweep::has(case))?;
+    /// Replaces the random case of a finding with its stand-in, if it has one. A single fault or
+    /// hold is easier to understand, and survives edits of the code.
+    pub(crate) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
+        if self.judge.is_none() || self.options.is_journey() {
+            return None;
+        }
+        let case = toml::from_str(&finding.case).ok().filter(|case| !sweep::has(case))?;
         let case = self.stand_in(&self.reduce(self.failure_of(case)?))?.case;
         let text = toml::to_string(&case).ok()?;
 
         // Cache this run, because shrinking begins with the same one.
-        let run = || self.run_variant(&text, Course::Planned, Detail::Data);
-        let outcome = self.recorded(&text, Detail::Data, run).outcome;
+        let run = || self.run_variant(&case, Course::Planned, Detail::Data);
+        let outcome = self.recorded(&case, Detail::Data, run).outcome;
 
         // Keep the finding's own case if the stand-in fails differently or is ignored. An entry of
         // `ignore` that quotes a message may match the stand-in although it misses the finding.
@@ -146,7 +149,7 @@ impl Processes {
     /// Remembers the damage of a case, unless its run has halted, which a busy host can cause.
     pub(super) fn remember_damage(&self, case: &ServiceCase, ruling: &Ruling) {
         if !matches!(ruling.verdict, Verdict::Unknown(_)) {
-            let key = key_of(case);
+            let key = hash(case);
             self.memory().damages.insert(key, ruling.damage.clone());
         }
     }
@@ -157,7 +160,7 @@ impl Processes {
     }
 
     fn damage_of(&self, case: &ServiceCase) -> Option<Damage> {
-        let key = key_of(case);
+        let key = hash(case);
         let known = self.memory().damages.get(&key).cloned();
         known.unwrap_or_else(|| self.find_damage(case))
     }
@@ -245,10 +248,6 @@ impl Processes {
             [races, faults].concat()
         }
     }
-}
-
-fn key_of(case: &ServiceCase) -> u64 {
-    hash(&toml::to_string(case).unwrap_or_default())
 }
 
 /// Returns the request of each call, sorted by name.

@@ -7,21 +7,20 @@
 //! case's *damage* says which of its results differ from the serial runs. The *sweep* is the
 //! systematic search, which places a fault or a delay at each step of a request.
 
-use super::judging::{Judge, Rehearsals, Ruling, Run, Runs};
+use super::judging::{Judge, Ruling, Run, Runs};
 use crate::engine::controls::{case_as_run, idle};
 use crate::engine::processes::{Processes, hash};
 use crate::evidence::Fact;
 use crate::execution::mask_credentials;
-use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
+use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request};
 use crate::scenario::sweep::{self, Insight};
-use crate::scenario::text::parse_case;
 use crate::scenario::{Service, ServiceCase, scenes};
 use checkers::difference::with_earlier;
 use checkers::{Anomaly, Verdict};
+use explorer::Outcome;
 use explorer::campaign::Rank;
 use explorer::output::one_line;
 use explorer::signature::{is_limited_to_keys, matches_pattern, pattern};
-use explorer::{Finding, Outcome};
 use history::requests::{self, Damage, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -39,17 +38,15 @@ struct CaseRuns<'a> {
     ran: OnceCell<Ran>,
     /// The case's patient run, without events.
     patient: OnceCell<Ran>,
-    /// The case's canonical text, under which the engine caches the patient run.
-    text: String,
-    /// The case without calls and faults, from which serial runs derive, and the request for it.
-    idle: ServiceCase,
+    /// The request for the case without calls and faults, from which serial runs derive.
     idle_request: Request,
     shares_start: bool,
     calls: Vec<String>,
 }
 
 impl<'a> CaseRuns<'a> {
-    fn new(engine: &'a Processes, request: Request, case: &ServiceCase) -> Self {
+    fn new(engine: &'a Processes, request: Request) -> Self {
+        let case = &request.case;
         // Only a start with a seed is shared. Serial runs from any other would be too slow, so they
         // use the test's usual start instead.
         let mut shared = case.clone();
@@ -62,20 +59,17 @@ impl<'a> CaseRuns<'a> {
 
         let shares_start = case.settings.start.is_some() && case.settings == shared.settings;
 
-        let idle = idle(&shared);
-        let idle_text = toml::to_string(&idle).unwrap_or_default();
-        let idle_request = engine.warm_request(&idle_text, Detail::Outcome);
+        let idle_request = engine.warm_request(&idle(&shared), Detail::Outcome);
+        let calls = scenes::calls_of(case);
 
         Self {
             engine,
             request,
             ran: OnceCell::new(),
             patient: OnceCell::new(),
-            text: toml::to_string(case).unwrap_or_default(),
-            idle,
             idle_request,
             shares_start,
-            calls: scenes::calls_of(case),
+            calls,
         }
     }
 
@@ -143,7 +137,7 @@ impl<'a> CaseRuns<'a> {
     /// runs are shown, so it records no events, and may use a snapshot.
     fn run_again(&self, attempt: Attempt) -> Ran {
         let original = &self.request;
-        let warm = self.engine.warm_request(&self.text, Detail::Outcome);
+        let warm = self.engine.warm_request(&original.case, Detail::Outcome);
 
         self.engine.patient_run(Request {
             attempt,
@@ -157,7 +151,7 @@ impl<'a> CaseRuns<'a> {
     fn run_serially(&self, serial: &Serial) -> Ran {
         // Each variant has its own seed. Values that differ between the variants are generated
         // ones, such as ids, which the judge must not compare.
-        let mut case = self.idle.clone();
+        let mut case = self.idle_request.case.clone();
         case.seed = Seed(case.seed.0.wrapping_add(serial.variant.into()));
 
         // Variants from `OTHER_START` on share a second start, which reveals values that are fixed
@@ -197,7 +191,7 @@ impl Runs for CaseRuns<'_> {
     }
 
     fn scene(&self) -> Option<&str> {
-        scenes::scene_of(&self.idle)
+        scenes::scene_of(&self.idle_request.case)
     }
 
     fn calls(&self) -> &[String] {
@@ -213,44 +207,32 @@ impl Runs for CaseRuns<'_> {
     }
 }
 
-impl Rehearsals for Processes {
-    fn runs(&self, case: &ServiceCase) -> Box<dyn Runs + '_> {
-        let text = toml::to_string(case).unwrap_or_default();
-        Box::new(CaseRuns::new(self, self.warm_request(&text, Detail::Outcome), case))
+impl Processes {
+    /// Returns the runs of a case, as its judge gets them.
+    pub fn runs(&self, case: &ServiceCase) -> Box<dyn Runs + '_> {
+        Box::new(CaseRuns::new(self, self.warm_request(case, Detail::Outcome)))
     }
 
-    fn insight(&self, case: &ServiceCase) -> Option<Insight> {
-        let text = toml::to_string(case).ok()?;
-        let ran = self.run_once(self.warm_request(&text, Detail::Data));
+    /// Runs a case, and returns what its machines did. Returns `None` unless it passes.
+    pub fn insight(&self, case: &ServiceCase) -> Option<Insight> {
+        let ran = self.run_once(self.warm_request(case, Detail::Data));
         ran.outcome.verdict.holds().then_some(ran.insight)
     }
 
-    fn set_service(&self, service: &Arc<Service>) {
+    /// Lets the engine name failures after the cases of this service's sweep.
+    pub(crate) fn set_service(&self, service: &Arc<Service>) {
         self.service.get_or_init(|| Arc::downgrade(service));
     }
 
-    fn swept_finding(&self, finding: &Finding) -> Option<Finding> {
-        self.with_stand_in(finding)
-    }
-}
-
-impl Processes {
     /// Returns whether an entry of `ignore` matches an anomaly.
     pub(super) fn ignores(&self, anomaly: &Anomaly) -> bool {
         let mut known = self.options.ignore.iter();
         known.any(|(signature, text)| matches_pattern(anomaly, &pattern(signature, text)))
     }
 
-    /// Returns the request for a run from the snapshot of the case's start, if it can have one.
-    pub(super) fn warm_request(&self, case: &str, detail: Detail) -> Request {
-        let snapshots = self.with_start(case).map(|_| Snapshots::Start);
-        Request { snapshots, ..self.request(case, Course::Planned, detail) }
-    }
-
     /// Returns the request from which a case's serial runs derive.
-    pub(super) fn idle_request(&self, case: &str) -> Option<Request> {
-        let request = self.warm_request(case, Detail::Outcome);
-        Some(CaseRuns::new(self, request, &parse_case(case).ok()?).idle_request)
+    pub(super) fn idle_request(&self, case: &ServiceCase) -> Request {
+        CaseRuns::new(self, self.warm_request(case, Detail::Outcome)).idle_request
     }
 
     /// Makes a patient run, unless it is among the last few, which are cached. Naming, shrinking
@@ -274,8 +256,7 @@ impl Processes {
 
     /// Judges a case without naming it, and remembers its damage.
     pub(super) fn find_damage(&self, case: &ServiceCase) -> Option<Damage> {
-        let text = toml::to_string(case).ok()?;
-        let runs = CaseRuns::new(self, self.warm_request(&text, Detail::Outcome), case);
+        let runs = CaseRuns::new(self, self.warm_request(case, Detail::Outcome));
         let ruling = self.judge.as_ref()?.judge(&runs).ok()?;
 
         self.remember_damage(case, &ruling);
@@ -283,13 +264,9 @@ impl Processes {
     }
 
     /// Runs a case, and gives it the judge's verdict.
-    pub(in crate::engine) fn run_judged(
-        &self,
-        judge: &dyn Judge,
-        request: &Request,
-        case: &ServiceCase,
-    ) -> Ran {
-        let runs = CaseRuns::new(self, request.clone(), case);
+    pub(in crate::engine) fn run_judged(&self, judge: &dyn Judge, request: &Request) -> Ran {
+        let case = &request.case;
+        let runs = CaseRuns::new(self, request.clone());
         let mut ruling = match judge.judge(&runs) {
             Ok(ruling) => ruling,
             // The judge cannot decide any case of this test, so a search need not run this one.

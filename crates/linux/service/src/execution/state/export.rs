@@ -1,7 +1,7 @@
 //! Exports a machine's disk from a run to the host, for `tribunal export`.
 
 use super::topology::Topology;
-use explorer::engine::Disk;
+use crate::protocol::Disk;
 use kernel::{Image, control};
 use node::NodeId;
 

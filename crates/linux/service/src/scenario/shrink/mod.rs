@@ -10,7 +10,7 @@ mod quick;
 use super::anchors::{self, Anchor, Fit, Timeline};
 use super::{Service, ServiceCase, faults, starts, vary};
 use crate::evidence::Variation;
-use explorer::scenario::{Candidates, Pass};
+use explorer::simulator::{Candidates, Pass};
 
 /// The most long preemptions to try in place of short ones.
 const MAX_HOLDS: usize = 6;
@@ -24,7 +24,7 @@ struct Shrinker<'a> {
 }
 
 /// Runs one pass on a failing case.
-pub(super) fn run(
+pub(crate) fn run(
     service: &Service,
     pass: Pass,
     case: ServiceCase,

@@ -14,7 +14,6 @@
 use super::Shrinker;
 use crate::scenario::anchors::{self, Fit, Timeline};
 use crate::scenario::{ServiceCase, faults, sweep};
-use explorer::Scenario as _;
 use explorer::shrink::edit::drop_call;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

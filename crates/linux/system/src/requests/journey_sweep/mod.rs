@@ -41,12 +41,12 @@ mod table;
 use crate::requests::judge::SerialJudge;
 use crate::sweep::deviation::Deviation;
 use crate::sweep::most_similar;
-use explorer::{Data, Finding};
+use explorer::Data;
 use node::Rng;
 use passes::{Pairs, PlannedCase};
 use scenes::{Partner, Scenes};
+use service::Processes;
 use service::Service;
-use service::judging::Rehearsals;
 use service::scenario::sweep::{Account, Size, Sweep, Tallies, position, seed_at};
 use service::scenario::{ServiceCase, scenes::calls_of, scenes::scene_of};
 use std::sync::{Arc, OnceLock};
@@ -118,7 +118,7 @@ struct Stage {
 impl JourneySweep {
     /// Creates the sweep, which plans on `jobs` threads.
     pub(crate) fn new(
-        engine: Arc<dyn Rehearsals>,
+        engine: Arc<Processes>,
         judge: Arc<SerialJudge>,
         outlook: Arc<Outlook>,
         jobs: usize,
@@ -313,10 +313,6 @@ impl Sweep for JourneySweep {
             call.op = Data::Text(current.unwrap_or(name));
         }
         most_similar(&renamed, || self.cases_like(service, saved).unwrap_or_default())
-    }
-
-    fn swept_finding(&self, _: &Finding) -> Option<Finding> {
-        None
     }
 
     fn campaign_length(&self, service: &Service, seeds: u64) -> u64 {

@@ -18,8 +18,8 @@ use crate::sweep::calls::{Baseline, TracedCall};
 use checkers::Verdict;
 use explorer::output::one_line;
 use history::requests::{COLD, Entry, Outcome, Request, Requests};
+use service::Processes;
 use service::Service;
-use service::judging::Rehearsals;
 use service::scenario::scenes::set_scene;
 use service::scenario::sweep::setup_time;
 use std::collections::BTreeSet;
@@ -71,7 +71,7 @@ pub(super) struct Partner {
 
 /// The scenes of a journey. Each takes several runs, and is prepared when it is first needed.
 pub(super) struct Scenes {
-    engine: Arc<dyn Rehearsals>,
+    engine: Arc<Processes>,
     judge: Arc<SerialJudge>,
     all: Vec<OnceLock<Result<Scene, Obstacle>>>,
 }
@@ -102,7 +102,7 @@ impl From<Verdict> for Obstacle {
 }
 
 impl Scenes {
-    pub(super) fn new(engine: Arc<dyn Rehearsals>, judge: Arc<SerialJudge>) -> Self {
+    pub(super) fn new(engine: Arc<Processes>, judge: Arc<SerialJudge>) -> Self {
         let count = Journey::current().map_or(0, |journey| journey.writes.len());
         Self { engine, judge, all: (0..count).map(|_| OnceLock::new()).collect() }
     }

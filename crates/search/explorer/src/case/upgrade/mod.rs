@@ -21,11 +21,26 @@ use super::value::{self, Error};
 use toml::{Table, Value};
 use world::case::CASE_VERSION;
 
-/// Converts the case of a protocol or a service.
-///
-/// # Errors
-/// If this release does not know the case's version.
-pub(super) fn case(case: &mut Value, is_service: bool) -> Result<(), Error> {
+/// Converts a case, or fails if this release does not know its version.
+pub(crate) type Upgrade = fn(&mut Value) -> Result<(), Error>;
+
+/// Converts the case of a protocol.
+pub(super) fn protocol_case(case: &mut Value) -> Result<(), Error> {
+    raise_version(case, |_| {})
+}
+
+/// Converts the case of a service.
+pub(super) fn service_case(case: &mut Value) -> Result<(), Error> {
+    raise_version(case, service::mark_wide_integers)?;
+
+    // The version does not show where a service's settings are: before they had a table of their
+    // own, a case with markers already had version 2.
+    let case = case.as_table_mut().filter(|case| case.contains_key("version"));
+    case.map_or(Ok(()), service::convert)
+}
+
+/// Brings a case to today's version, and passes each operation of version 1 to `convert_op`.
+fn raise_version(case: &mut Value, convert_op: fn(&mut Value)) -> Result<(), Error> {
     let Some(case) = case.as_table_mut() else { return Ok(()) };
     let Some(version) = case.get("version") else { return Ok(()) };
 
@@ -35,26 +50,21 @@ pub(super) fn case(case: &mut Value, is_service: bool) -> Result<(), Error> {
             case.get_mut("nodes").into_iter().for_each(value::escape);
             for op in tables(case, "calls").filter_map(|call| call.get_mut("op")) {
                 value::escape(op);
-                if is_service {
-                    service::mark_wide_integers(op);
-                }
+                convert_op(op);
             }
+            Ok(())
         }
-        CASE_VERSION => {}
-        other => return Err(Error::new(unknown_version(other, CASE_VERSION)).within("version")),
+        CASE_VERSION => Ok(()),
+        other => Err(Error::new(unknown_version(other, CASE_VERSION)).within("version")),
     }
-
-    // The version does not show where a service's settings are: before they had a table of their
-    // own, a case with markers already had version 2.
-    if is_service { service::convert(case) } else { Ok(()) }
 }
 
 /// Converts the text of a case in a shard's result. Returns `None` if it needs no change, or is no
 /// case that can be converted.
-pub(crate) fn case_text(text: &str, is_service: bool) -> Option<String> {
+pub(crate) fn case_text(text: &str, upgrade: Upgrade) -> Option<String> {
     let old = Value::Table(text.parse().ok()?);
     let mut new = old.clone();
-    case(&mut new, is_service).ok()?;
+    upgrade(&mut new).ok()?;
     toml::to_string(&new).ok().filter(|_| new != old)
 }
 

@@ -9,8 +9,8 @@ fn parse(text: &str) -> Value {
 
 /// Converts a service's case, and checks that a second conversion changes nothing.
 fn converted(text: &str) -> Value {
-    let text = case_text(text, true).expect("an old case");
-    assert_eq!(case_text(&text, true), None);
+    let text = case_text(text, service_case).expect("an old case");
+    assert_eq!(case_text(&text, service_case), None);
     parse(&text)
 }
 
@@ -178,11 +178,11 @@ fn a_wide_integer_gets_its_marker() {
 #[test]
 fn a_protocol_keeps_its_configurations() {
     let text = |version| format!("version = {version}\nnodes = [{{ faults = 1, case.a = 2 }}]");
-    assert_eq!(case_text(&text(1), false).map(|text| parse(&text)), Some(parse(&text(2))));
+    assert_eq!(case_text(&text(1), protocol_case).map(|text| parse(&text)), Some(parse(&text(2))));
 }
 
 #[test]
 fn a_malformed_fault_is_an_error() {
     let mut old = parse("version = 1\nnodes = [{ faults = [{ id = 1, effect = 'wipe' }] }]");
-    assert_eq!(case(&mut old, true).expect_err("it has no time").message, "missing field `at`");
+    assert_eq!(service_case(&mut old).expect_err("it has no time").message, "missing field `at`");
 }

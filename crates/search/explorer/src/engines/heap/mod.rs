@@ -59,12 +59,10 @@ pub(crate) fn judge_with<S: Scenario>(
     }
 
     let Some(Mutant::Own(id)) = &case.mutant else {
-        let mut world = World::made_by(case, scenario.node_constructor());
-        if let Some(loss) = watch.loss {
-            scenario.check_round_trips(
-                RoundTrips { seed: case.seed.0, loss: loss.clone() },
-                &mut world,
-            );
+        let entry = scenario.catalog_entry();
+        let mut world = World::made_by(case, entry.make);
+        if let Some((loss, install)) = watch.loss.zip(entry.round_trips) {
+            install(RoundTrips { seed: case.seed.0, loss: loss.clone() }, &mut world);
         }
         return run(scenario, world, case, watch);
     };

@@ -1,10 +1,9 @@
 //! The [`Engine`] that runs cases as processes.
 
 use super::deployable::Tally;
-use crate::any::AnyScenario;
-use crate::case::erased::{AnyCase, Erased};
-use crate::case::text;
-use crate::run::engine::{Engine, REAL, REAL_KINDS};
+use crate::case::engine::{Engine, REAL, REAL_KINDS};
+use crate::case::erased::AnyCase;
+use crate::case::protocol::Erased;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::shape::Shape;
 use std::fs;
@@ -100,22 +99,9 @@ impl Engine for Real {
         vec![("kills", kills), ("cuts", cuts), ("stops", stops)]
     }
 
-    /// Always returns an unknown verdict: this engine needs [`Engine::judge_scenario`].
-    fn judge(&self, scenario: &str, _: &str, _: bool) -> (Outcome, Record) {
-        let reason = format!("the engine {REAL} needs the scenario {scenario}, not just its name");
-        (Outcome::unknown(reason), Record::default())
-    }
-
-    fn judge_scenario(
-        &self,
-        scenario: &dyn AnyScenario,
-        case: &str,
-        recording: bool,
-    ) -> (Outcome, Record) {
-        let scenario = scenario.erased();
-        let read = text::parse_case(scenario, case).map_err(|error| error.with_line(case));
-        match read.and_then(|case| case.check().map(|()| case)) {
-            Ok(case) => self.run(scenario, &case, recording),
+    fn judge(&self, scenario: &dyn Erased, case: &AnyCase, recording: bool) -> (Outcome, Record) {
+        match case.check() {
+            Ok(()) => self.run(scenario, case, recording),
             Err(reason) => (Outcome::unknown(reason), Record::default()),
         }
     }

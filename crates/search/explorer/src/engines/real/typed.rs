@@ -25,7 +25,7 @@ impl<S: Scenario> Deployable for S {
         paths: (&Path, &Path),
         recording: bool,
     ) -> (Outcome, Record, Tally) {
-        driver::run(self, &typed::<S>(case), paths, recording)
+        driver::run(self, &typed(case), paths, recording)
     }
 
     fn deploy(&self, file: &Path, seed: Seed) -> Result<Vec<String>, Error> {

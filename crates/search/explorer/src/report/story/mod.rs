@@ -24,7 +24,7 @@ mod protocol;
 mod terse;
 pub(super) mod words;
 
-/// The pieces from which [`Engine::narrate`](crate::Engine::narrate) builds a trace.
+/// The pieces from which another simulator builds a trace.
 pub mod parts {
     pub use super::fold::shorten;
     pub use super::layout::{Layout, MAX_LOGS, log_events};
@@ -71,17 +71,15 @@ pub fn tell(record: &Record, faults: &[Fault], names: &[String]) -> Vec<String> 
 
 /// Like [`tell`], in the style of the case's engine and scenario.
 pub(crate) fn tell_run(runner: Runner<'_>, run: &Traced, case: &AnyCase) -> Vec<String> {
-    let scenario = runner.scenario();
-    let names = scenario.machine_names(case);
-    if let Some(engine) = runner.engine()
-        && let Some(trace) = engine.narrate(run, &case.faults, &names)
-    {
+    if let Some(trace) = runner.simulator.narrate(run, case) {
         return trace;
     }
 
+    let scenario = runner.scenario();
+    let names = scenario.machine_names(case);
     let context = Context {
         noise: scenario.shape().noise,
-        terms: scenario.story_terms(),
+        terms: runner.properties.terms,
         verdict: run.outcome.verdict.to_string(),
     };
     tell_protocol(&run.record, &case.faults, &names, &context)

@@ -2,6 +2,7 @@
 //! bugs.
 
 use crate::case::erased::erase;
+use crate::case::protocol::Protocol;
 use crate::case::runner::Runner;
 use crate::generate::seeds::scheduled_seed;
 use crate::generate::{CaseOptions, MAX_DELAY, SeededChoices, case_of_seed};
@@ -182,8 +183,9 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
     for shape in shapes {
         let scenario = Agreement { shape };
         let narrow = CaseOptions::default();
-        let runner = Runner::new(&scenario, None);
-        let space = Space::new(&scenario, &narrow);
+        let protocol = Protocol::new(&scenario, None);
+        let runner = Runner::new(&protocol);
+        let space = Space::new(runner, &narrow);
         let pool = Pool::new(&space, 40, &mut SeededChoices::new(0));
         let shape = &scenario.shape;
         let mut kinds = Faults::NONE;
@@ -224,12 +226,13 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
 fn a_seed_identifies_a_scheduled_case() {
     let scenario = Agreement { shape: Shape::default() };
     let narrow = CaseOptions::default();
-    let mut search = Search::new(&scenario, &narrow);
+    let protocol = Protocol::new(&scenario, None);
+    let mut search = Search::new(&protocol, &narrow);
     for seed in (120..140).map(|index| scheduled_seed(1, index)) {
-        let Tried { case, judged: outcome, .. } = search.run(seed, false, &|_| false);
+        let Tried { case, run, .. } = search.run(seed, false, &|_| false);
         assert_eq!(case.seed, seed);
 
-        let again = erase::<Paxos>(&case_of_seed(&scenario, seed, &narrow));
-        assert_eq!(Runner::new(&scenario, None).judge(&again).digest, outcome.outcome.digest);
+        let again = erase(&case_of_seed(&scenario, seed, &narrow));
+        assert_eq!(Runner::new(&protocol).judge(&again).digest, run.outcome.digest);
     }
 }

@@ -69,7 +69,7 @@ pub(super) struct Cursor([Option<(Siblings, Schedule, Vec<Deviation>)>; MOST_DEV
 impl Sweep {
     /// Chooses a campaign's workloads, and numbers the schedules with one deviation.
     pub(crate) fn new(runner: Runner<'_>, narrow: &CaseOptions, campaign: u64) -> Self {
-        let space = &Space::new(runner.scenario(), narrow);
+        let space = &Space::new(runner, narrow);
         Self::of(runner, space, workloads::choose(runner, space, campaign), true)
     }
 
@@ -95,7 +95,7 @@ impl Sweep {
         end: u64,
         is_over: &dyn Fn() -> bool,
     ) -> Option<u64> {
-        let (space, cursor) = (&Space::new(runner.scenario(), narrow), &mut Cursor::default());
+        let (space, cursor) = (&Space::new(runner, narrow), &mut Cursor::default());
         loop {
             // Lock for each step, so that other threads can look up their cases in between.
             let mut plan = self.plan();

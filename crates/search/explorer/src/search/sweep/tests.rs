@@ -2,6 +2,7 @@
 //! with one that does not, on generated protocols.
 
 use super::*;
+use crate::case::protocol::Protocol;
 use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
 use checkers::Verdict;
@@ -123,7 +124,9 @@ impl Scenario for Program {
 /// the first case with each outcome: a history, and the nodes' final states.
 fn outcomes(scenario: &Program, depth: usize, prunes: bool) -> (u64, BTreeMap<u64, String>) {
     let narrow = CaseOptions::default();
-    let (runner, space) = (Runner::new(scenario, None), Space::new(scenario, &narrow));
+    let protocol = Protocol::new(scenario, None);
+    let runner = Runner::new(&protocol);
+    let space = Space::new(runner, &narrow);
     let workloads = vec![Workload::nth(0, scenario.program.into())];
     let (sweep, mut cursor) = (Sweep::of(runner, &space, workloads, prunes), Cursor::default());
     let (mut cases, mut outcomes) = (0, BTreeMap::new());
@@ -184,7 +187,9 @@ fn power_losses_discard_every_possible_number_of_records() {
         let faults = Faults::of(&[FaultKind::PowerLoss]);
         let scenario = &Program { program, faults, last_state: Mutex::default() };
         let narrow = CaseOptions::default();
-        let (runner, space) = (Runner::new(scenario, None), Space::new(scenario, &narrow));
+        let protocol = Protocol::new(scenario, None);
+        let runner = Runner::new(&protocol);
+        let space = Space::new(runner, &narrow);
         let workloads = [Workload::nth(0, program.into())];
         let tree = Tree { runner, space: &space, workloads: &workloads, prunes: true };
         let root = Cursor::default().schedule(tree, 0, &|_| unreachable!("a root has no parent"));

@@ -5,83 +5,59 @@
 use super::case;
 use super::pair::{Pair, Pairs};
 use checkers::{Anomaly, Verdict};
-use explorer::any::Commands as _;
-use explorer::engine::{Properties, Purpose, Traced};
-use explorer::{AnyScenario, Counterexample, Engine, Outcome, Record, Repro, Run, Shape};
-use std::path::Path;
-use std::sync::Arc;
+use explorer::engine::Traced;
+use explorer::simulator::{
+    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Watch, to_toml,
+};
+use explorer::subject::SavedCase;
+use explorer::{Counterexample, Effort, Outcome, Repro, Run, Shape};
 use std::sync::atomic::{AtomicBool, Ordering};
-use world::Faults;
 
 /// The digest of every cold run.
 const COLD: u64 = 1;
 
-/// An engine that fails every case. From a snapshot, a case whose text contains `sensitive` has
+/// A simulator that fails every case. From a snapshot, a case whose text contains `sensitive` has
 /// another digest than `COLD`.
-#[derive(Debug)]
-struct Forking {
+struct Forking<'a> {
+    space: &'a dyn CaseSpace,
     sensitive: &'static str,
     /// Whether snapshots were blamed for a difference, which turns them off.
     is_blamed: AtomicBool,
 }
 
-fn failure(digest: u64) -> Outcome {
-    Outcome { digest, ..Outcome::violated("pair", "lost", "") }
-}
-
-impl Engine for Forking {
-    fn name(&self) -> &'static str {
-        "forking"
-    }
-
-    fn kinds(&self) -> Faults {
-        Faults::NONE
-    }
-
-    fn is_deterministic(&self) -> bool {
-        true
+impl Simulator for Forking<'_> {
+    fn space(&self) -> &dyn CaseSpace {
+        self.space
     }
 
     fn properties(&self) -> Properties {
-        Properties { has_costly_runs: true, ..Properties::default() }
+        let snapshots = Snapshots::Confirmed;
+        Properties { engine: Some("forking"), cost: Cost::High, snapshots, ..Properties::HEAP }
     }
 
-    fn has_snapshots(&self) -> bool {
-        !self.is_blamed.load(Ordering::Relaxed)
-    }
-
-    fn blame_snapshots(&self, _: &str) -> bool {
+    fn blame_snapshots(&self, _: &AnyCase) -> bool {
         !self.is_blamed.swap(true, Ordering::Relaxed)
     }
 
-    fn judge(&self, _: &str, _: &str, _: bool) -> (Outcome, Record) {
-        (failure(COLD), Record::default())
-    }
-
-    fn judge_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> Outcome {
-        failure(COLD + u64::from(self.has_snapshots() && case.contains(self.sensitive)))
-    }
-
-    fn trace(&self, scenario: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
-        match purpose {
-            Purpose::Shrinking => (self.judge_for_shrinking(scenario, case), Record::default()),
-            _ => self.judge("", case, true),
-        }
-        .into()
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced {
+        let is_warm =
+            watch.purpose == Purpose::Shrinking && !self.is_blamed.load(Ordering::Relaxed);
+        let differs = is_warm && to_toml(case).expect("a case").contains(self.sensitive);
+        Outcome { digest: COLD + u64::from(differs), ..Outcome::violated("pair", "lost", "") }
+            .into()
     }
 }
 
-/// Shrinks a saved case. Also returns whether the engine still uses snapshots.
+/// Shrinks a saved case. Also returns whether the simulator still uses snapshots.
 fn shrink(sensitive: &'static str) -> (Counterexample, bool) {
     let check = |_: &Run<'_, Pair>| Verdict::Holds;
-    let scenario = Pairs { name: "pair", shape: Shape::default(), check };
-    let engine: Arc<dyn Engine> = Arc::new(Forking { sensitive, is_blamed: false.into() });
+    let space = &Pairs { name: "pair", shape: Shape::default(), check };
+    let forking = Forking { space, sensitive, is_blamed: false.into() };
     let repro = Repro::open(&Anomaly::new("pair", "lost", ""), COLD, case(Vec::new()));
-    let text = repro.to_text().expect("a case");
-    let shrunk = scenario
-        .shrink(Some(&engine), Path::new("pair"), &text, &explorer::Effort::default())
-        .expect("a repro");
-    (shrunk.expect("it fails"), engine.has_snapshots())
+    let saved = SavedCase { path: "pair".into(), text: repro.to_text().expect("a case") };
+
+    let shrunk = <dyn Simulator>::shrink(&forking, &saved, &Effort::default()).expect("a repro");
+    (shrunk.expect("it fails"), !forking.is_blamed.into_inner())
 }
 
 #[test]

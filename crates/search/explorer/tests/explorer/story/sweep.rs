@@ -2,6 +2,7 @@
 //! the coverage that it reached.
 
 use checkers::Verdict;
+use explorer::simulator::Protocol;
 use explorer::{
     AnyScenario as _, Budget, Progress, Report, Run, Scenario, Shape, Shard, Strategy as Search,
     Swept, explore_shard, merge,
@@ -328,9 +329,14 @@ fn threads_and_shards_do_not_change_the_report() {
         assert!(whole.0 > 4_096, "too few blocks to divide: {}", whole.0);
         assert_eq!(facts(scenario.explore(&on(3), &Progress::default())), whole);
         let shards = Shard::new(1, 5).expect("a shard").all();
-        let run = |shard| explore_shard(&scenario, &on(2), shard, &Progress::default()).0;
+        let run = |shard| {
+            explore_shard(&Protocol::new(&scenario, None), &on(2), shard, &Progress::default()).0
+        };
         let shares: Vec<_> = shards.map(run).collect();
-        assert_eq!(facts(merge(&scenario, &on(1), &shares).expect("all shards")), whole);
+        assert_eq!(
+            facts(merge(&Protocol::new(&scenario, None), &on(1), &shares).expect("all shards")),
+            whole
+        );
     }
 }
 

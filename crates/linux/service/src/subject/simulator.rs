@@ -1,0 +1,109 @@
+//! Implements `explorer`'s [`Simulator`] for a service on its engine. Each method restores the
+//! types of its case, and hands it to the module that does the work.
+
+use super::Trials;
+use crate::kinds::{ALL_KINDS, NAME};
+use crate::narration;
+use crate::scenario::event::RunData;
+use crate::scenario::{ServiceCase, places, shrink};
+use explorer::engine::{Brief, Scheduled, Traced};
+use explorer::simulator::{
+    AnyCase, Candidates, CaseSpace, Cost, Counted, Pass, Properties, Simulator, Watch, erase, typed,
+};
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use world::{Place, Seed};
+
+impl Simulator for Trials<'_> {
+    fn space(&self) -> &dyn CaseSpace {
+        self.service
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            engine: Some(NAME),
+            kinds: ALL_KINDS,
+            // `vary` moves some of the timed faults to system calls.
+            sees_effects: false,
+            has_unstable_events: true,
+            cost: if self.service.runs_programs { Cost::VeryHigh } else { Cost::High },
+            snapshots: self.engine.snapshots(),
+            favors_scheduler: self.service.options.servers.is_some(),
+            shrink_runs: self.service.shrink_runs(),
+            ..Properties::HEAP
+        }
+    }
+
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced {
+        match watch.record {
+            true => self.engine.trace(&typed(case), watch.purpose),
+            false => self.engine.judge(&typed(case), watch.purpose).into(),
+        }
+    }
+
+    fn vary(&self, case: &mut AnyCase) {
+        let mut varied = typed(case);
+        self.service.vary(&mut varied);
+        *case = erase(&varied);
+    }
+
+    fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
+        self.service.planned_seed(index)
+    }
+
+    fn planned_case(&self, seed: Seed) -> Option<AnyCase> {
+        self.service.planned_case(seed).as_ref().map(erase)
+    }
+
+    fn schedule(&self, case: &AnyCase, brief: Brief) -> Option<(Scheduled, Traced)> {
+        let case = Some(typed(case)).filter(|case| self.service.suits_scheduler(case, brief))?;
+        self.engine.schedule(&case, brief)
+    }
+
+    fn count(&self, case: Counted<'_>, data: &dyn Any) {
+        let evidence = data.downcast_ref::<RunData>().map(|data| data.evidence.clone());
+        self.service.ledger.add(case, evidence.unwrap_or_default());
+    }
+
+    fn blame_snapshots(&self, case: &AnyCase) -> bool {
+        self.engine.audit(&typed(case))
+    }
+
+    fn shrink_pass(&self, pass: Pass, case: &AnyCase, with: Candidates<'_, AnyCase>) {
+        let candidates = Candidates {
+            trace: &|case| (with.trace)(&erase(case)),
+            offer: &mut |case| (with.offer)(&erase(case)),
+        };
+        shrink::run(self.service, pass, typed(case), candidates);
+    }
+
+    fn places_near(&self, run: &Traced, index: usize) -> Option<Vec<Place>> {
+        Some(places::near(run, index))
+    }
+
+    fn narrate(&self, run: &Traced, case: &AnyCase) -> Option<Vec<String>> {
+        Some(narration::trace(run, &case.faults, &self.space().machine_names(case)))
+    }
+
+    fn unusual_settings(&self, case: &AnyCase) -> Vec<(String, AnyCase)> {
+        erase_all(self.service.unusual_settings(&typed(case)))
+    }
+
+    fn inputs(&self, case: &AnyCase) -> BTreeMap<String, String> {
+        self.engine.inputs(&typed(case))
+    }
+
+    fn neighbors(&self, case: &AnyCase, run: &Traced) -> Vec<(String, AnyCase)> {
+        erase_all(self.service.neighbors(&typed(case), run))
+    }
+
+    fn neighbors_file(&self, key: &str) -> Option<PathBuf> {
+        self.engine.neighbors_file(key)
+    }
+}
+
+/// Erases the types of cases that each have a description.
+fn erase_all(cases: Vec<(String, ServiceCase)>) -> Vec<(String, AnyCase)> {
+    cases.into_iter().map(|(text, case)| (text, erase(&case))).collect()
+}
