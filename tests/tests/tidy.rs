@@ -27,9 +27,9 @@ const ROWS: [&[&str]; 12] = [
 const ONLY: [(&str, &[&str]); 6] = [
     ("checkers", &["history"]),
     ("explorer", &["checkers", "codec", "history", "node", "html-report", "node-runtime", "world"]),
-    ("mutants", &["clocks", "macros", "node", "protocols"]),
+    ("mutants", &["clocks", "node", "protocols"]),
     ("serial-oracle", &["checkers", "history", "node"]),
-    ("protocols", &["clocks", "macros", "node"]),
+    ("protocols", &["clocks", "node"]),
     ("node-runtime", &["codec", "node"]),
 ];
 

@@ -16,9 +16,8 @@
 //!   conflict or fault.
 //! - AC5 termination: once faults heal, every participant decides.
 
-use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

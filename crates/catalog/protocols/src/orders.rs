@@ -1,8 +1,7 @@
 //! Order processing: the types shared by its protocols, clients and checks.
 
-use macros::Deserialize;
 use node::{Map, NodeId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

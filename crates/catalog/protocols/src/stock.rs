@@ -1,8 +1,7 @@
 //! Inventory: the types shared by its protocols, clients and checks.
 
-use macros::Deserialize;
 use node::{NodeId, RequestId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

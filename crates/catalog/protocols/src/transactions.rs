@@ -5,10 +5,9 @@ pub mod parcels;
 pub mod patients;
 
 use file_system::path;
-use macros::Deserialize;
 use node::{Map, NodeId, RequestId, Set};
 use parcels::Stage;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

@@ -1,18 +1,14 @@
 //! The macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
 //! its package's details to `tribunal::service::test_with` or `tribunal::plain`.
-//! `#[derive(Deserialize)]` is a derive for the protocols that compiles fast.
 
 mod faults;
 mod plain;
-mod reading;
 
 use proc_macro::TokenStream;
 use proc_macro2::TokenTree;
 use quote::{ToTokens as _, quote};
 use syn::meta::ParseNestedMeta;
-use syn::{
-    DeriveInput, Error, ExprArray, FnArg, ItemFn, LitBool, LitInt, LitStr, parse_macro_input,
-};
+use syn::{Error, ExprArray, FnArg, ItemFn, LitBool, LitInt, LitStr, parse_macro_input};
 
 /// Runs a test in simulation, once for each of many seeds.
 ///
@@ -93,15 +89,6 @@ pub fn message(arguments: TokenStream, item: TokenStream) -> TokenStream {
         #item
     };
     derived.into()
-}
-
-/// Derives `Deserialize` like serde's own macro, but compiles much faster, because the shared code
-/// is in `node::reading`. The only supported attribute is `#[serde(with = "humantime_serde")]` on a
-/// field.
-#[proc_macro_derive(Deserialize, attributes(serde))]
-pub fn deserialize(item: TokenStream) -> TokenStream {
-    let item = parse_macro_input!(item as DeriveInput);
-    reading::derive(&item).unwrap_or_else(Error::into_compile_error).into()
 }
 
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore, \

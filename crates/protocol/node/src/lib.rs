@@ -17,7 +17,6 @@ mod effect;
 mod ids;
 pub mod map;
 mod mutation;
-pub mod reading;
 mod rng;
 pub mod testing;
 

@@ -62,10 +62,9 @@ mod tests;
 pub use shared::*;
 
 use agent::Agent;
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use origin::Origin;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Identifies one HTTP request and its response.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

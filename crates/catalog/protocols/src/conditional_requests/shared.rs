@@ -1,8 +1,7 @@
 //! Records over HTTP: the types shared by their protocols, clients and checks.
 
-use macros::Deserialize;
 use node::{NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

@@ -69,9 +69,8 @@ pub use shared::*;
 
 use crate::commit::Outcome;
 use crate::{Raft, replicated};
-use macros::Deserialize;
 use node::{Cx, Effect, Incarnation, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use server::Server;
 use store::Store;
 use tree::{Answer, Command, Tree};

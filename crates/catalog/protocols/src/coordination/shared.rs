@@ -2,9 +2,8 @@
 
 use crate::commit::Outcome;
 use crate::replicated;
-use macros::Deserialize;
 use node::{Map, NodeId, RequestId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// An item's initial value. Workloads write unique values greater than this.

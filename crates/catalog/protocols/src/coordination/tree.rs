@@ -2,9 +2,8 @@
 
 use super::{Outcome, Zxid};
 use crate::replicated::Machine;
-use macros::Deserialize;
 use node::{Map, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A znode's path.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

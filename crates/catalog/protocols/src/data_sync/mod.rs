@@ -70,9 +70,8 @@ mod tests;
 pub use shared::*;
 
 use clocks::{Clock, Hybrid};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use store::Store;
 

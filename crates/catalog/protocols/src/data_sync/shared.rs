@@ -1,9 +1,8 @@
 //! Data synchronization: the types shared by its protocols, clients and checks.
 
 use clocks::{Clock, Hybrid};
-use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

@@ -67,10 +67,9 @@ mod worker;
 
 pub use shared::*;
 
-use macros::Deserialize;
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use provider::Provider;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use store::Store;
 use worker::Worker;
 

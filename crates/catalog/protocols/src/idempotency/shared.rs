@@ -1,8 +1,7 @@
 //! Payments: the types shared by their protocols, clients and checks.
 
-use macros::Deserialize;
 use node::{Map, NodeId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

@@ -76,9 +76,8 @@ mod tests;
 pub use shared::*;
 
 use holder::Holder;
-use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId, Step, StepId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use server::LockServer;
 use std::fmt;
 use std::time::Duration;

@@ -40,9 +40,8 @@
 //! Holds of one object are disjoint, and a later hold has a higher fence. A holder has at most one
 //! step open, and at most one hold.
 
-use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 id! {

@@ -57,10 +57,9 @@ mod tests;
 pub use shared::*;
 
 use device::Device;
-use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
 use resource::{Acts, Resource};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use server::{Book, Server};
 
 /// A message between nodes.

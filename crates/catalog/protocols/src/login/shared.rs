@@ -4,9 +4,8 @@
 //! log in to an account, to act on it, and to log out. A device keeps its sessions in memory, as a
 //! browser does.
 
-use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 id! {

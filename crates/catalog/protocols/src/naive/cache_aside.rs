@@ -16,9 +16,8 @@
 //!   **deletes again** after a delay.
 
 use super::product_page::{Commit, Config, Content, Durable, Op, Page, Ret, Role, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Deletes the entry, and then writes.
 pub type CacheDeleteThenWrite = CacheAside<false>;

@@ -2,9 +2,8 @@
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
-use macros::Deserialize;
 use node::{Cx, Map, NodeId, RequestId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

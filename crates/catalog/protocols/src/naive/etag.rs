@@ -18,9 +18,8 @@
 //! - On 412: **assume that another writer won**, and start over.
 
 use super::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Uses conditions on reads only.
 pub type EtagOnReads = Etag<false>;

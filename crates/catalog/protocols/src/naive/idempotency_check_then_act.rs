@@ -15,9 +15,8 @@
 //! - Otherwise: charge the card if requested, credit the account, reply, and **store the key**.
 
 use super::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -13,9 +13,8 @@
 //! - Otherwise: charge the card if requested, credit the account, and reply.
 
 use super::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

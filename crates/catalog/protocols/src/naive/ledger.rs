@@ -5,9 +5,8 @@ use super::commit::{
     Action, Config, Durable, DurableBuilder, Executed, Key, Op, Outcome, Reading, Ret, Role, TxId,
     View, execute,
 };
-use macros::Deserialize;
 use node::{Cx, Data, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// One participant's part of a transaction.

@@ -18,9 +18,8 @@
 //! here only so that the checks can tell them apart.)
 
 use crate::login::{Account, Acted, Config, Durable, Op, Ret, Role, Session, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -15,9 +15,8 @@
 
 use super::optimistic_get_set::{OptimisticGetSet, Record, Timer};
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

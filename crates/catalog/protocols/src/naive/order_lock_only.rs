@@ -17,9 +17,8 @@
 //! Orders cannot be cancelled: a cancel request waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, End, Move, Op, Order, Ret, Role, Step, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -16,9 +16,8 @@
 //!   unacknowledged ones.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -14,9 +14,8 @@
 //! - A front end pops a result and gives it to **the client that has waited longest**.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

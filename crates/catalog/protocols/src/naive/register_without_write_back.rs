@@ -21,9 +21,8 @@
 //! compaction.
 
 use super::register::{Cell, Config, Durable, Op, QuorumRegister, Record, Recorded, Ret, Ts, View};
-use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

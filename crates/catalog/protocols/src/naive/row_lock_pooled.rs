@@ -15,9 +15,8 @@
 
 use super::optimistic_get_set::Timer;
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

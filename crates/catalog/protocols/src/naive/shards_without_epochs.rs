@@ -16,9 +16,8 @@
 
 use crate::sharded_kv::Shard;
 use crate::sharded_kv::{Config, Op, Range, Ret, Role, Step, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -15,9 +15,8 @@
 //!   values.
 
 use super::data_sync::{Config, Dot, Durable, Key, Op, Ret, Sibling, View, Written};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Orders writes by wall clock.
 pub type SyncWallClock = SyncLastWriter<true>;

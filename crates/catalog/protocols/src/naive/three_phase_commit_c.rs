@@ -14,9 +14,8 @@
 
 use super::commit::{Op, Outcome, TxId};
 use super::ledger::{Record, Running, Site, Version, Work};
-use macros::Deserialize;
 use node::{Cx, Map, NodeId, RequestId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -15,9 +15,8 @@
 
 use crate::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
 use crate::orders_tcc::{BRANCHES, Call, step};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -15,9 +15,8 @@
 
 use super::commit::TxId;
 use super::ledger::{Site, Version, Work};
-use macros::Deserialize;
 use node::{Cx, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -12,9 +12,8 @@
 //! - On `Queued`: reply.
 
 use super::stock::{Config, Durable, Op, Ret, Role, Row, View};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {

@@ -44,9 +44,8 @@ mod tests;
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
 use crate::backoff::{doubled, jittered};
-use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A row's version: the number of times that it has been written.
 pub type Version = u64;

@@ -66,9 +66,8 @@ mod worker;
 use super::orders::{Cause, Config, Durable, End, Locks, Move, Op, Order, Ret, Role, Step, View};
 use crate::{LeaseLock, lease_lock};
 use book::Book;
-use macros::Deserialize;
 use node::{Cx, Effect, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use service::Service;
 use worker::Worker;
 

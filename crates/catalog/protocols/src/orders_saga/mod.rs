@@ -56,10 +56,9 @@ mod service;
 mod tests;
 
 use super::orders::{Cause, Config, Durable, End, Move, Op, Order, Ret, Role, Step, View};
-use macros::Deserialize;
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use orchestrator::Orchestrator;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use service::Service;
 
 /// The last step that may be refused. Once it succeeds, the order always completes.

@@ -52,9 +52,8 @@ mod tests;
 use super::orders::{Cause, Config, Durable, End, Move, Op, Order, Ret, Role, Step, View};
 use branch::Branch;
 use coordinator::Coordinator;
-use macros::Deserialize;
 use node::{Cx, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The services that take part in every order.
 pub(crate) const BRANCHES: [Role; 3] = [Role::Stock, Role::Payment, Role::Shipping];

@@ -71,9 +71,8 @@ pub use leader::Leader;
 pub use participant::Participant;
 
 use super::commit::{Action, Config, Durable, Key, Op, Outcome, Reading, Ret, Role, TxId, View};
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The nodes involved in a transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -84,10 +84,9 @@ mod tests;
 mod worker;
 
 use super::transactions::{Config, Durable, Isolation, Lists, Op, Ret, Role, Row, Ts, Tx, View};
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use oracle::Oracle;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tablet::Tablet;
 use worker::Worker;
 

@@ -2,9 +2,8 @@
 //! outcome.
 
 use super::{Config, Context, Msg, Partition, Record, Timer, View};
-use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The coordinator's state for one transactional id.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]

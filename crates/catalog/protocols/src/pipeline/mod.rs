@@ -67,9 +67,8 @@ pub use shared::*;
 
 use broker::Broker;
 use coordinator::{Coordinator, Txn};
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId, Set};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use worker::Worker;
 
 /// A message between nodes.

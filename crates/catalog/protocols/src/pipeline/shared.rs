@@ -1,8 +1,7 @@
 //! The pipeline: the types shared by its protocol, clients and checks.
 
-use macros::Deserialize;
 use node::NodeId;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

@@ -70,9 +70,8 @@ pub use shared::*;
 use cache::Cache;
 use database::Database;
 use front::Front;
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Identifies a client request within one incarnation of its front end. Responses addressed to an
 /// earlier incarnation are ignored, since their content may be older than what the client has seen.

@@ -83,9 +83,8 @@ pub use shared::*;
 
 use broker::Broker;
 use front::Front;
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use store::Store;
 use worker::Worker;
 

@@ -1,8 +1,7 @@
 //! The in-memory log: the entries after the snapshot.
 
 use super::{Index, Payload, Position, Term};
-use macros::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A log entry. Its index is its position in the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -80,10 +80,9 @@ use super::replicated::{
     Config, Durable, Fact, Index, Machine, Members, Op, Payload, Position, Ret, Term, View,
 };
 use log::{Entry, Log};
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use reads::Read;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use state::{Snapshot, State};
 use std::time::Duration;
 

@@ -71,9 +71,8 @@ mod tests;
 pub use shared::*;
 
 use holder::Holder;
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId, Set, Step, StepId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use server::LockServer;
 use std::time::Duration;
 use store::Store;

@@ -14,9 +14,8 @@
 //! starts nor lengthens a hold. So the hold of a paused or crashed holder ends at `until`.
 
 pub use crate::lease_lock::Object;
-use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

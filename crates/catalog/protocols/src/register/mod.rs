@@ -47,9 +47,8 @@ pub mod shared;
 
 pub use shared::*;
 
-use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A message between nodes.

@@ -3,9 +3,8 @@
 
 use super::Machine;
 use crate::commit::{Outcome, TxId};
-use macros::Deserialize;
 use node::Map;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A register's initial value. Workloads write unique values greater than this.
 pub const INITIAL: u32 = 0;

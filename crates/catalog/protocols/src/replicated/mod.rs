@@ -7,9 +7,8 @@ pub use machines::{DecisionLog, Locks, Registers};
 pub use machines::{Grant, LockAnswer, LockCommand};
 pub use machines::{INITIAL, RegisterAnswer, RegisterCommand};
 
-use macros::Deserialize;
 use node::{Data, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 

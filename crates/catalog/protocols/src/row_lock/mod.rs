@@ -55,9 +55,8 @@ mod tests;
 mod worker;
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use store::Store;
 use worker::Worker;

@@ -59,10 +59,9 @@ mod tests;
 pub use shared::*;
 
 use authority::Authority;
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use router::Router;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use server::Server;
 
 /// A range's owner, and the epoch in which it became the owner.

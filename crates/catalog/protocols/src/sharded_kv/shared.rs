@@ -1,8 +1,7 @@
 //! The sharded key-value store: the types shared by its protocols, clients and checks.
 
-use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// A key's initial value. Workloads write unique values greater than this.

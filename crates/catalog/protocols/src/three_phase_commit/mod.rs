@@ -67,9 +67,8 @@ pub use coordinator::Coordinator;
 pub use participant::Participant;
 
 use super::commit::{Action, Config, Durable, Key, Op, Outcome, Reading, Ret, Role, TxId, View};
-use macros::Deserialize;
 use node::{Cx, Node, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A message between the coordinator and participants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -4,8 +4,7 @@
 //! leaves its warehouse when it is shipped.
 
 use super::Key;
-use macros::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The number of parcels. Their rows have the lowest keys.
 pub const PARCELS: u8 = 4;

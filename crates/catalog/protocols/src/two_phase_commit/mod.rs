@@ -102,9 +102,8 @@ use super::commit::{
     Action, Config, Decided, Durable, Key, Locking, Op, Outcome, Prepared, Presume, Reading, Ret,
     Role, TxId, View,
 };
-use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A message between the coordinator and participants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -27,9 +27,8 @@ pub use unfenced::Unfenced;
 use crate::lease_lock::{
     Applied, Config, Durable, Hold, Lease, Object, Op, Ret, Role, Stored, View,
 };
-use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId, Step, StepId};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::marker::PhantomData;
