@@ -16,8 +16,9 @@
 //!   conflict or fault.
 //! - AC5 termination: once faults heal, every participant decides.
 
-use node::{Incarnation, Map, NodeId, RequestId};
+use node::{Incarnation, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -135,10 +136,10 @@ pub type Executed = (Vec<(Key, i64)>, Vec<i64>);
 /// negative balance or a veto.
 pub fn execute(
     work: &[(Key, Action)],
-    balances: &Map<Key, i64>,
-    locks: &Map<Key, TxId>,
+    balances: &BTreeMap<Key, i64>,
+    locks: &BTreeMap<Key, TxId>,
 ) -> Option<Executed> {
-    let (mut writes, mut values) = (Map::new(), Vec::new());
+    let (mut writes, mut values) = (BTreeMap::new(), Vec::new());
     for (key, action) in work {
         if locks.contains_key(key) {
             return None;
@@ -334,10 +335,10 @@ impl Durable {
 #[derive(Default)]
 pub struct DurableBuilder<'a> {
     durable: Durable,
-    balances: Map<Key, i64>,
-    applied: Map<RequestId, u32>,
+    balances: BTreeMap<Key, i64>,
+    applied: BTreeMap<RequestId, u32>,
     /// The request and the writes of each prepared transaction.
-    open: Map<TxId, (RequestId, NewBalances<'a>)>,
+    open: BTreeMap<TxId, (RequestId, NewBalances<'a>)>,
 }
 
 type NewBalances<'a> = &'a [(Key, i64)];

@@ -1,7 +1,8 @@
 //! Order processing: the types shared by its protocols, clients and checks.
 
-use node::{Map, NodeId};
+use node::NodeId;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -205,5 +206,5 @@ pub struct View {
     /// service do when locks are used.
     pub open: Vec<u32>,
     /// Stock and payment: the amount taken from each account.
-    pub taken: Map<u16, i64>,
+    pub taken: BTreeMap<u16, i64>,
 }

@@ -1,7 +1,8 @@
 //! Inventory: the types shared by its protocols, clients and checks.
 
-use node::{NodeId, RequestId, Set};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -137,7 +138,7 @@ pub struct Durable {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// The operations in progress.
-    pub running: Set<RequestId>,
+    pub running: BTreeSet<RequestId>,
     /// The operations that hold a row lock.
     pub locked: Vec<RequestId>,
 }

@@ -5,9 +5,10 @@ pub mod parcels;
 pub mod patients;
 
 use file_system::path;
-use node::{Map, NodeId, RequestId, Set};
+use node::{NodeId, RequestId};
 use parcels::Stage;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ id! {
 }
 
 /// The list under each key. Missing keys are empty.
-pub type Lists = Map<Key, Vec<i64>>;
+pub type Lists = BTreeMap<Key, Vec<i64>>;
 
 /// Returns the balance of an account whose key holds `list`.
 pub fn balance(list: &[i64]) -> i64 {
@@ -115,13 +116,13 @@ impl Op {
     }
 
     /// Returns the keys named in the steps. Running the steps may access other keys too.
-    pub fn keys(&self) -> Set<Key> {
+    pub fn keys(&self) -> BTreeSet<Key> {
         self.steps.iter().map(|step| step.key).collect()
     }
 
     /// Returns the keys of the steps that always write. Steps that may leave their key unchanged,
     /// such as `Scan`, do not count.
-    pub fn written(&self) -> Set<Key> {
+    pub fn written(&self) -> BTreeSet<Key> {
         let may_leave = |action| {
             use Action::{Read, Rename, Scan, Transfer};
             matches!(action, Read | Rename(_) | Scan(_) | Transfer(_))
@@ -239,7 +240,7 @@ pub struct Durable {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// Worker: the operations in progress.
-    pub running: Set<RequestId>,
+    pub running: BTreeSet<RequestId>,
     /// Tablet: the locked rows, and the transaction that holds each lock.
-    pub locks: Map<Row, Tx>,
+    pub locks: BTreeMap<Row, Tx>,
 }

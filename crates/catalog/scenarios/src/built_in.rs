@@ -2,7 +2,8 @@
 //! versions differ only in their node type, so they share the same checks.
 
 use explorer::{Expected, Planted, Shape};
-use node::{Map, Node, NodeId, Observe};
+use node::{Node, NodeId, Observe};
+use std::collections::BTreeMap;
 use world::{ClusterView, Faults, Make};
 
 /// Every fault except wall-clock faults, for protocols that never read the wall clock.
@@ -111,7 +112,7 @@ pub(crate) use common_methods;
 
 /// The number of log records already checked, per node.
 #[derive(Default)]
-pub(crate) struct LogCursor(Map<NodeId, usize>);
+pub(crate) struct LogCursor(BTreeMap<NodeId, usize>);
 
 impl LogCursor {
     /// Returns the durable state built from only those records that `node` has logged since the

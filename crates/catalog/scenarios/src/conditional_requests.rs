@@ -14,11 +14,12 @@ use crate::{is_well_formed, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, Event, History, Outcome, What};
-use node::{Map, Node, NodeId, Observe};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::ConditionalRequests;
 use protocols::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View};
 use protocols::naive::{EtagOnReads, EtagRetried};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::ClusterView;
 
@@ -154,12 +155,12 @@ where
 /// Returns the history with two changes: each append whose outcome is unknown is resolved from the
 /// origin's log, and a final read of every record is added.
 fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
-    let mut records = Map::new();
+    let mut records = BTreeMap::new();
     for written in &durable.written {
         records.insert(written.patient, &written.entries);
     }
     let numbered = records.values().flat_map(|entries| (1..).zip(*entries));
-    let places: Map<u32, u32> = numbered.map(|(nth, entry)| (entry.by.call, nth)).collect();
+    let places: BTreeMap<u32, u32> = numbered.map(|(nth, entry)| (entry.by.call, nth)).collect();
 
     let mut events = history.events.clone();
     events.retain(|event| event.what != What::Info);
@@ -187,7 +188,7 @@ fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> H
 #[derive(Default)]
 struct Observed {
     updates: Updates<Op, Ret>,
-    records: Map<Patient, Vec<Entry>>,
+    records: BTreeMap<Patient, Vec<Entry>>,
     looked: usize,
 }
 

@@ -13,7 +13,7 @@ use crate::built_in::{BuiltIn, LogCursor, common_methods, usual_shape};
 use crate::{views, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
-use node::{Map, Node, NodeId, Observe, Set};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::ZooKeeper;
 use protocols::commit::Outcome;
@@ -21,6 +21,7 @@ use protocols::coordination::{
     Access, Config, INITIAL, Lock, LockNode, Op, Ret, Role, View, Write, Zxid,
 };
 use protocols::replicated;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::ClusterView;
 
@@ -168,7 +169,7 @@ where
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let Some(first) = case.nodes.first() else { return false };
-        let mut written = Set::from([INITIAL]);
+        let mut written = BTreeSet::from([INITIAL]);
         let mut fits = |op: Op| match op {
             Op::Swap { item, value } => item < ITEMS && written.insert(value),
             Op::Decide { transaction, .. } | Op::Inquire { transaction } => {
@@ -241,7 +242,7 @@ where
     /// although their znode was deleted with their session.
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let Some((_, _, locks)) = newest_tree(scene) else { return Vec::new() };
-        let mut orphans: Set<Zxid> = locks.keys().copied().collect();
+        let mut orphans: BTreeSet<Zxid> = locks.keys().copied().collect();
         let mut pending = Vec::new();
         for (worker, view) in views(scene) {
             let View::Worker { node: Some(node), lock, .. } = view else { continue };
@@ -262,8 +263,8 @@ where
 #[derive(Default)]
 struct Items {
     /// Each item's latest fencing token and value.
-    items: Map<u8, (Zxid, u32)>,
-    done: Set<node::RequestId>,
+    items: BTreeMap<u8, (Zxid, u32)>,
+    done: BTreeSet<node::RequestId>,
 }
 
 impl Items {
@@ -296,7 +297,9 @@ impl Items {
 }
 
 /// Returns the zxid, sessions and lock znodes of the most up-to-date server.
-fn newest_tree<N>(scene: &dyn ClusterView<N>) -> Option<(Zxid, Set<Zxid>, Map<Zxid, LockNode>)>
+fn newest_tree<N>(
+    scene: &dyn ClusterView<N>,
+) -> Option<(Zxid, BTreeSet<Zxid>, BTreeMap<Zxid, LockNode>)>
 where
     N: Observe<View = View>,
 {

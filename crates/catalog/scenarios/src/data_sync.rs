@@ -19,13 +19,14 @@ use checkers::convergence::Siblings;
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Run, Sample, Scenario, Shape};
 use history::{Event, What};
-use node::{Incarnation, Map, Node, NodeId, Observe, Set};
+use node::{Incarnation, Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::AntiEntropy;
 use protocols::data_sync::{
     Config, Dot, Durable, Key, Op, Ret, Seen, Sibling, Stamp, View, Written,
 };
 use protocols::naive::{SyncLamport, SyncWallClock};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::{ClusterView, FaultKind, Faults};
 
@@ -235,15 +236,15 @@ where
 /// The durable writes and client responses checked so far.
 struct Facts {
     sync: Siblings<NodeId, Key, Dot>,
-    values: Map<(Key, Dot), u32>,
+    values: BTreeMap<(Key, Dot), u32>,
     /// The calls applied at each replica. A client may send the same call to two replicas.
-    done: Set<(NodeId, u32)>,
+    done: BTreeSet<(NodeId, u32)>,
     /// The number of the call that wrote each version.
-    calls: Map<(Key, Dot), u32>,
+    calls: BTreeMap<(Key, Dot), u32>,
     /// The key of each operation in the history.
-    asked: Map<u32, Key>,
+    asked: BTreeMap<u32, Key>,
     /// The number of writes already checked, per replica.
-    writes: Map<NodeId, usize>,
+    writes: BTreeMap<NodeId, usize>,
     /// The number of history events already checked.
     events: usize,
 }
@@ -252,11 +253,11 @@ impl Facts {
     fn of(replicas: impl IntoIterator<Item = NodeId>) -> Self {
         Self {
             sync: Siblings::new(replicas),
-            values: Map::new(),
-            done: Set::new(),
-            calls: Map::new(),
-            asked: Map::new(),
-            writes: Map::new(),
+            values: BTreeMap::new(),
+            done: BTreeSet::new(),
+            calls: BTreeMap::new(),
+            asked: BTreeMap::new(),
+            writes: BTreeMap::new(),
             events: 0,
         }
     }
@@ -332,8 +333,8 @@ impl Facts {
 struct Shown {
     clock: Clock<NodeId, Stamp>,
     /// For each replica, its incarnation and the number of timestamps checked.
-    stamps: Map<NodeId, (Incarnation, u64)>,
-    seen: Map<NodeId, Seen>,
+    stamps: BTreeMap<NodeId, (Incarnation, u64)>,
+    seen: BTreeMap<NodeId, Seen>,
 }
 
 impl Shown {

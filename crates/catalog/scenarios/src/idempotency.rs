@@ -14,11 +14,12 @@ use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
-use node::{Map, Node, NodeId, Observe};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::IdempotencyKey;
 use protocols::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
 use protocols::naive::{IdempotencyCheckThenAct, IdempotencyKeyFirst};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 use world::ClusterView;
@@ -183,10 +184,10 @@ fn role_of(node: NodeId, config: &Config) -> Config {
 struct Observed {
     credits: Idempotency<Key, Body, Ret>,
     charges: Idempotency<Key, Body, ()>,
-    asked: Map<u32, Op>,
+    asked: BTreeMap<u32, Op>,
     heard: usize,
     /// The number of credits and of charges already checked, per key.
-    counted: [Map<Key, usize>; 2],
+    counted: [BTreeMap<Key, usize>; 2],
 }
 
 impl Observed {
@@ -236,7 +237,7 @@ impl Observed {
 }
 
 /// Returns the indices of the effects for `key` that are new since the last call.
-fn news(counted: &mut Map<Key, usize>, key: Key, now: usize) -> Range<usize> {
+fn news(counted: &mut BTreeMap<Key, usize>, key: Key, now: usize) -> Range<usize> {
     let before = counted.insert(key, now).unwrap_or(0);
     before..now
 }

@@ -25,11 +25,12 @@ use checkers::models::FencedMutex;
 use checkers::{Judged, Keyed, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Sample, Scenario, Shape};
 use history::{Actor, History, Outcome, What};
-use node::{Map, Node, NodeId, Observe, RequestId, Set};
+use node::{Node, NodeId, Observe, RequestId};
 use proptest::prelude::*;
 use protocols::LeaseLock;
 use protocols::lease_lock::{Config, Durable, Lease, Object, Op, Ret, Role, Stored, View};
 use protocols::naive::{FirstFreeNode, Lock, Redis, SmallestId, Unfenced};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::{ClusterView, Kind};
 
@@ -310,11 +311,11 @@ fn in_time<N: Node<Config = Config, Op = Op, Ret = Ret>>(run: &Run<N>) -> Verdic
 struct Audit {
     fence: u64,
     leases: Vec<Lease>,
-    cells: Map<Object, Cell>,
+    cells: BTreeMap<Object, Cell>,
     /// The value that each request wrote.
-    applied: Map<(RequestId, Object), u64>,
-    asked: Map<RequestId, Object>,
-    failed: Set<RequestId>,
+    applied: BTreeMap<(RequestId, Object), u64>,
+    asked: BTreeMap<RequestId, Object>,
+    failed: BTreeSet<RequestId>,
     /// The number of history events already checked.
     read: usize,
 }
@@ -487,7 +488,7 @@ mod tests {
             count: writes.len() as u64,
             writes,
         };
-        Durable { objects: Map::from([(X, stored)]), ..Durable::default() }
+        Durable { objects: BTreeMap::from([(X, stored)]), ..Durable::default() }
     }
 
     /// Returns the violation that the last log causes, if any. Requests 1 to 3 count as invoked.

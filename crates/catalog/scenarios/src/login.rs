@@ -13,11 +13,12 @@ use crate::violated;
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, History, What};
-use node::{Map, Node, NodeId, Observe, RequestId, Set};
+use node::{Node, NodeId, Observe, RequestId};
 use proptest::prelude::*;
 use protocols::Sessions;
 use protocols::login::{Account, Acted, Config, Durable, Op, Ret, Role, Session, View};
 use protocols::naive::LoginLock;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::{ClusterView, Kind};
 
@@ -185,7 +186,7 @@ fn devices(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
 
 /// Checks that no two logins got the same epoch.
 fn epochs_are_unique(history: &History<Op, Ret>) -> Verdict {
-    let mut told = Map::new();
+    let mut told = BTreeMap::new();
     for operation in history.operations() {
         if let history::Outcome::Ok(Ret::LoggedIn { epoch }) = operation.outcome {
             let account = operation.op.account();
@@ -203,16 +204,16 @@ fn epochs_are_unique(history: &History<Op, Ret>) -> Verdict {
 /// far.
 #[derive(Default)]
 struct Audit {
-    epochs: Map<Account, u64>,
-    live: Map<Account, Session>,
+    epochs: BTreeMap<Account, u64>,
+    live: BTreeMap<Account, Session>,
     /// For each account, the highest epoch of any applied action.
-    highest: Map<Account, u64>,
+    highest: BTreeMap<Account, u64>,
     /// The number of actions already checked.
     count: u64,
     /// The epoch in which each request was applied.
-    done: Map<RequestId, u64>,
-    asked: Map<RequestId, Op>,
-    failed: Set<RequestId>,
+    done: BTreeMap<RequestId, u64>,
+    asked: BTreeMap<RequestId, Op>,
+    failed: BTreeSet<RequestId>,
     /// The number of history events already checked.
     read: usize,
 }
@@ -337,7 +338,7 @@ mod tests {
     fn audited(acts: &[(u64, u32)]) -> Option<String> {
         let act = |&(epoch, call)| Acted { account: U, epoch, request: request(call) };
         let acts: Vec<Acted> = acts.iter().map(act).collect();
-        let mut audit = Audit { epochs: Map::from([(U, 3)]), ..Audit::default() };
+        let mut audit = Audit { epochs: BTreeMap::from([(U, 3)]), ..Audit::default() };
         audit.asked.extend((1..=3).map(|call| (request(call), Op::Act(U))));
         audit.failed.insert(request(3));
         let verdict =
@@ -358,7 +359,7 @@ mod tests {
     #[test]
     fn an_epoch_is_granted_once() {
         let server = |last, live: Option<Session>| Durable {
-            epochs: Map::from([(U, last)]),
+            epochs: BTreeMap::from([(U, last)]),
             live: live.map(|session| (U, session)).into_iter().collect(),
             ..Durable::default()
         };
@@ -377,7 +378,7 @@ mod tests {
             |what| Event { at: 0, op: 0, actor: Actor::Client(5), process: 0, call: 1, what };
         let judge = |op, ret| {
             let history = History { events: vec![line(What::Invoke(op)), line(What::Ok(ret))] };
-            let mut audit = Audit { epochs: Map::from([(U, 3)]), ..Audit::default() };
+            let mut audit = Audit { epochs: BTreeMap::from([(U, 3)]), ..Audit::default() };
             audit.done.insert(request(1), 2);
             audit.clients(&history, 4).is_ok()
         };

@@ -15,11 +15,12 @@ use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Event, What};
-use node::{Map, Node, NodeId, Observe, Set};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::naive::{OrderLockOnly, SagaUndoInMemory, TryWithoutRows};
 use protocols::orders::{Config, Durable, End, Locks, Move, Op, Order, Ret, Role, Step, View};
 use protocols::{OrdersLock, Saga, TryConfirmCancel};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 use world::{Case, ClusterView, FaultKind, Faults, Kind};
@@ -394,13 +395,13 @@ impl Book {
 #[derive(Default)]
 struct Observed {
     orders: Idempotency<u32, (), Ret>,
-    asked: Map<u32, u32>,
+    asked: BTreeMap<u32, u32>,
     heard: usize,
-    books: Map<Role, Book>,
+    books: BTreeMap<Role, Book>,
     claims: Reservations<Claim>,
     /// The steps of each order that are done and not compensated.
-    done: Map<u32, Set<Step>>,
-    ends: Map<u32, End>,
+    done: BTreeMap<u32, BTreeSet<Step>>,
+    ends: BTreeMap<u32, End>,
 }
 
 impl Observed {
@@ -488,7 +489,7 @@ impl Observed {
     /// Checks that every payment has a reservation. Valid only when all logs have been read up to
     /// the same moment.
     fn paid_is_reserved(&self) -> Judged {
-        let paid = |done: &Set<Step>| done.contains(&Step::Charge);
+        let paid = |done: &BTreeSet<Step>| done.contains(&Step::Charge);
         let mut unreserved = self.done.iter().filter(|(_, done)| !done.contains(&Step::Reserve));
         match unreserved.find(|(_, done)| paid(done)) {
             Some((number, _)) => {

@@ -15,11 +15,12 @@ use crate::violated;
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::Outcome;
-use node::{Map, NodeId, Rng};
+use node::{NodeId, Rng};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Ret, Role};
 use protocols::naive::TwoPhaseCommitD;
 use protocols::two_phase_commit::TwoPhaseCommit;
+use std::collections::BTreeMap;
 
 /// How many orders, items and customers there are.
 const ORDERS: u16 = 8;
@@ -43,7 +44,7 @@ const KEPT: u16 = 100;
 const CANCELLED: u16 = 200;
 
 /// Balances by participant and key.
-type Books = Map<(u16, Key), i64>;
+type Books = BTreeMap<(u16, Key), i64>;
 
 /// The workload: one transaction per order, through one or two coordinators.
 #[derive(Clone, Copy)]

@@ -15,12 +15,13 @@ use checkers::delivery::Delivery;
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Event, What};
-use node::{Map, Node, NodeId, Observe, Set};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::PartitionedLog;
 use protocols::pipeline::{
     Appended, Config, Entry, Offsets, Op, PARTITIONS, Partition, Ret, Role, Topic, View, transform,
 };
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::ClusterView;
 
@@ -187,7 +188,7 @@ where
         let Some(first) = case.nodes.first() else { return false };
         let (inputs, workers) = (inputs(&case.nodes), workers(&case.nodes));
         let entries = self.entries(&case.nodes, 0);
-        let mut added = Set::new();
+        let mut added = BTreeSet::new();
         let mut fits = |op: Op| match op {
             Op::Add { partition, value } => {
                 partition < inputs && value <= i32::MAX as u32 && added.insert(value)
@@ -254,17 +255,17 @@ type Output = (Partition, u32);
 /// far.
 struct Observed {
     /// The partition and offset of each input.
-    inputs: Map<u32, (Partition, u32)>,
+    inputs: BTreeMap<u32, (Partition, u32)>,
     /// The delivery checker. An output counts as delivered once it is committed and visible. Order
     /// is checked separately for each pair of an input partition and an output partition.
     outputs: Delivery<Output, (Partition, Partition)>,
-    logs: Map<Partition, Log>,
+    logs: BTreeMap<Partition, Log>,
     /// Whether each finished transaction committed, by transactional id and epoch.
-    ended: Map<(u8, u32), bool>,
+    ended: BTreeMap<(u8, u32), bool>,
     /// The input of each `Add`.
-    added: Map<u32, u32>,
+    added: BTreeMap<u32, u32>,
     /// The minimum number of records that each `Read` must return.
-    reads: Map<u32, (Partition, usize)>,
+    reads: BTreeMap<u32, (Partition, usize)>,
     heard: usize,
     looked: LogCursor,
 }
@@ -279,18 +280,18 @@ struct Log {
     /// The committed values in that prefix.
     committed: Vec<u32>,
     /// The earliest epoch of each transactional id that may still write.
-    epochs: Map<u8, u32>,
+    epochs: BTreeMap<u8, u32>,
 }
 
 impl Default for Observed {
     fn default() -> Self {
         Self {
-            inputs: Map::new(),
+            inputs: BTreeMap::new(),
             outputs: Delivery::exactly_once(),
-            logs: Map::new(),
-            ended: Map::new(),
-            added: Map::new(),
-            reads: Map::new(),
+            logs: BTreeMap::new(),
+            ended: BTreeMap::new(),
+            added: BTreeMap::new(),
+            reads: BTreeMap::new(),
             heard: 0,
             looked: LogCursor::default(),
         }

@@ -16,11 +16,12 @@ use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, Event, What};
-use node::{Map, Node, NodeId, Observe};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::VersionedCache;
 use protocols::naive::{CacheDeleteThenWrite, CacheDoubleDelete};
 use protocols::product_page::{Config, Content, Durable, Op, Page, Ret, Role, Version, View};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::ClusterView;
 
@@ -133,7 +134,7 @@ where
 
     /// Requires each client to use one front end, and one front end to survive.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
-        let mut asked = Map::new();
+        let mut asked = BTreeMap::new();
         let lost: Vec<NodeId> = case.lost().collect();
         let fronts: Vec<NodeId> = with_role(&case.nodes, Role::Front).collect();
         let caches = (case.nodes.len() - fronts.len()).saturating_sub(1) as u16;
@@ -233,10 +234,10 @@ struct Observed {
     /// Keyed by call number, which is unique in a case.
     operations: Idempotency<u32, Op, Ret>,
     /// Each operation and its start time, by its number in the history.
-    asked: Map<u32, (Op, u64)>,
-    committed: Map<(Page, Version), u32>,
+    asked: BTreeMap<u32, (Op, u64)>,
+    committed: BTreeMap<(Page, Version), u32>,
     /// The newest version of each page whose invalidation the cache has acknowledged.
-    heard: Map<Page, Version>,
+    heard: BTreeMap<Page, Version>,
     commits: usize,
     /// The number of history events already checked for requests, and for responses.
     events: [usize; 2],

@@ -14,11 +14,12 @@ use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Event, What};
-use node::{Map, Node, NodeId, Observe, Set};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::DurableQueue;
 use protocols::naive::{QueueAcknowledgeFirst, QueuePopThenProcess};
 use protocols::queue::{Config, Durable, Job, Op, Ret, Role, View};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 use world::ClusterView;
@@ -222,8 +223,8 @@ impl fmt::Debug for Call {
 struct Observed {
     /// The delivery checker. A job counts as delivered once it is credited to its account.
     jobs: Delivery<Call, ()>,
-    asked: Map<Call, Job>,
-    lines: Map<u16, Vec<Call>>,
+    asked: BTreeMap<Call, Job>,
+    lines: BTreeMap<u16, Vec<Call>>,
     /// The number of history events already checked for requests, and for responses.
     events: [usize; 2],
 }
@@ -232,8 +233,8 @@ impl Default for Observed {
     fn default() -> Self {
         Self {
             jobs: Delivery::exactly_once(),
-            asked: Map::new(),
-            lines: Map::new(),
+            asked: BTreeMap::new(),
+            lines: BTreeMap::new(),
             events: [0; 2],
         }
     }
@@ -299,12 +300,12 @@ impl Observed {
 /// Checks that each account's jobs are done in the order in which the broker received them.
 struct Order {
     jobs: Delivery<Call, u16>,
-    queued: Set<Call>,
+    queued: BTreeSet<Call>,
 }
 
 impl Default for Order {
     fn default() -> Self {
-        Self { jobs: Delivery::at_least_once(), queued: Set::new() }
+        Self { jobs: Delivery::at_least_once(), queued: BTreeSet::new() }
     }
 }
 

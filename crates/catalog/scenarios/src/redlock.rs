@@ -14,10 +14,11 @@ use checkers::models::{Mutex, MutexOp, MutexRet};
 use checkers::{Judged, Keyed, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Sample, Scenario, Shape};
 use history::{Actor, Event, History, Outcome, What};
-use node::{Map, Node, NodeId, Observe, RequestId};
+use node::{Node, NodeId, Observe, RequestId};
 use proptest::prelude::*;
 use protocols::Redlock;
 use protocols::redlock::{Applied, Config, Durable, Key, Object, Op, Ret, Role, Token, View};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::{ClusterView, FaultKind, Faults, Kind};
 
@@ -396,10 +397,10 @@ struct Audit {
     /// Whether a lost update is a violation.
     effects: bool,
     /// The number of writes already checked, per object.
-    seen: Map<Object, usize>,
+    seen: BTreeMap<Object, usize>,
     /// The value that each request wrote.
-    applied: Map<(RequestId, Object), u64>,
-    asked: Map<RequestId, Object>,
+    applied: BTreeMap<(RequestId, Object), u64>,
+    asked: BTreeMap<RequestId, Object>,
     /// The number of history events already checked.
     read: usize,
 }
@@ -507,7 +508,7 @@ mod tests {
             from,
             to,
         };
-        let objects = Map::from([(X, writes.iter().map(applied).collect())]);
+        let objects = BTreeMap::from([(X, writes.iter().map(applied).collect())]);
         let mut audit = Audit { effects, ..Audit::default() };
         audit.asked.extend((1..=2).map(|call| (request(call), X)));
         let verdict = audit.store(&Durable { objects });
@@ -532,7 +533,7 @@ mod tests {
         let request = RequestId { client: NodeId(9), call: 1 };
         for (value, holds) in [(1, true), (2, false)] {
             let history = History { events: vec![asked.clone(), told(value)] };
-            let applied = Map::from([((request, X), 1)]);
+            let applied = BTreeMap::from([((request, X), 1)]);
             let mut audit = Audit { applied, ..Audit::default() };
             assert_eq!(audit.clients(&history, 4).is_ok(), holds);
             assert!(Audit::default().clients(&history, 4).is_err(), "nothing is durable");

@@ -5,11 +5,12 @@ use crate::violated;
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
-use node::{Map, Node, NodeId, Observe, Set};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::QuorumRegister;
 use protocols::naive::RegisterWithoutWriteBack;
 use protocols::register::{Config, Durable, INITIAL, Op, Recorded, Ret, Ts, View};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::ClusterView;
 
@@ -77,15 +78,15 @@ where
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {
-        let mut asked = Map::new();
-        let mut written = Set::from([INITIAL]);
+        let mut asked = BTreeMap::new();
+        let mut written = BTreeSet::from([INITIAL]);
         let unique = case.calls.iter().all(|call| match call.op {
             Op::Write { value, .. } => written.insert(value),
             Op::Read { .. } => true,
         });
         unique
             && case.calls.iter().all(|call| *asked.entry(call.client).or_insert(call.to) == call.to)
-            && case.lost().collect::<Set<_>>().len() <= (case.nodes.len() - 1) / 2
+            && case.lost().collect::<BTreeSet<_>>().len() <= (case.nodes.len() - 1) / 2
     }
 
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
@@ -123,12 +124,12 @@ where
 /// values, that timestamps never go back, and that an acknowledged write is durable on a majority.
 #[derive(Default)]
 struct Observed {
-    values: Map<(u8, Ts), u32>,
-    stamps: Map<(u8, u32), Ts>,
-    writes: Map<u32, (u8, u32)>,
+    values: BTreeMap<(u8, Ts), u32>,
+    stamps: BTreeMap<(u8, u32), Ts>,
+    writes: BTreeMap<u32, (u8, u32)>,
     heard: usize,
-    cells: Map<(NodeId, u8), Ts>,
-    recorded: Map<NodeId, Ts>,
+    cells: BTreeMap<(NodeId, u8), Ts>,
+    recorded: BTreeMap<NodeId, Ts>,
 }
 
 impl Observed {

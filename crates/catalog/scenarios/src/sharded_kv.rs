@@ -13,11 +13,12 @@ use crate::{views, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
-use node::{Map, Node, NodeId, Observe, Set};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::Shards;
 use protocols::naive::ShardsWithoutEpochs;
 use protocols::sharded_kv::{Config, INITIAL, Op, Range, Ret, Role, Step, View};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::ClusterView;
 
@@ -133,7 +134,7 @@ where
         let (servers, routers) = sizes(&case.nodes);
         let entries = self.entries(&case.nodes, 0);
         let Some(first) = case.nodes.first() else { return false };
-        let mut written = Set::from([INITIAL]);
+        let mut written = BTreeSet::from([INITIAL]);
         let mut fits = |op: Op| match op {
             Op::Read { key } => key < KEYS,
             Op::Write { key, value } => key < KEYS && written.insert(value),
@@ -155,7 +156,7 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        let views: Map<NodeId, View> = views(run.scene).collect();
+        let views: BTreeMap<NodeId, View> = views(run.scene).collect();
         let violated = |what, message| Verdict::violated("progress", what, message);
         for (node, view) in &views {
             if let Some(request) = view.running.first() {
@@ -188,11 +189,11 @@ where
 #[derive(Default)]
 struct Observed {
     /// Each range's owner, or `None` while it is in transit.
-    owners: Map<Range, Option<NodeId>>,
+    owners: BTreeMap<Range, Option<NodeId>>,
     /// The current value of each key.
-    cells: Map<u8, u32>,
-    written: Set<u32>,
-    asked: Map<u32, u32>,
+    cells: BTreeMap<u8, u32>,
+    written: BTreeSet<u32>,
+    asked: BTreeMap<u32, u32>,
     heard: usize,
     looked: LogCursor,
 }
@@ -236,7 +237,7 @@ impl Observed {
                     return violated("ownership", "two owners", message);
                 }
                 let here = self.cells.iter().filter(|(key, _)| Range::of(**key) == range);
-                let left: Map<u8, u32> = here.map(|(key, value)| (*key, *value)).collect();
+                let left: BTreeMap<u8, u32> = here.map(|(key, value)| (*key, *value)).collect();
                 if cells != left {
                     let message = format!(
                         "{range:?} contained {left:?}, but {node} took it over with {cells:?}"

@@ -14,11 +14,12 @@ use checkers::conservation::Ledger;
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Actor, Event, History, What};
-use node::{Map, Node, NodeId, Observe};
+use node::{Node, NodeId, Observe};
 use proptest::prelude::*;
 use protocols::naive::{OptimisticByValue, OptimisticGetSet, RowLockPooled, WatchWithoutExec};
 use protocols::stock::{Config, Durable, Item, Op, Ret, Role, Row, View};
 use protocols::{Optimistic, RowLock, Watch};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::ClusterView;
 
@@ -200,7 +201,7 @@ where
 
 /// Returns the history with a final read of every written item appended.
 fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
-    let mut rows = Map::new();
+    let mut rows = BTreeMap::new();
     for written in &durable.written {
         rows.insert(written.item, written.row);
     }

@@ -28,7 +28,7 @@ use explorer::{CaseFor, Pending, Run, Scenario, Shape, Term};
 use file_system::FileSystem;
 use history::{Actor, Event, History, Outcome, What};
 use moments::judge;
-use node::{Map, Node, NodeId, Observe, RequestId, Rng};
+use node::{Node, NodeId, Observe, RequestId, Rng};
 use parcels::Parcels;
 use parties::Observed;
 use patients::Patients;
@@ -38,6 +38,7 @@ use protocols::transactions::{
     self, Action, Config, Durable, Key, Lists, OPENING, Op, Ret, Role, Row, Step, Ts, Tx, View,
     balance, element,
 };
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::ClusterView;
 
@@ -441,18 +442,18 @@ fn judged(analysis: &Analysis<'_, Key, i64>, level: Level) -> Verdict {
 }
 
 /// The committed writes by timestamp and key: the request and the value written.
-type Written = Map<(Ts, Key), (RequestId, Vec<i64>)>;
+type Written = BTreeMap<(Ts, Key), (RequestId, Vec<i64>)>;
 
 /// Collects the committed writes. A write that is still only a lock counts if its transaction's
 /// primary row has committed.
 fn written<N: Observe<Durable = Durable>>(run: &Run<N>) -> Written {
     let durable: Vec<Durable> = run.ids().map(|node| N::durable(run.durable(node))).collect();
     let committed = durable.iter().flat_map(|durable| &durable.committed);
-    let decided: Map<Tx, Ts> = committed
+    let decided: BTreeMap<Tx, Ts> = committed
         .filter(|(tx, row, _)| *row == Row::Answer(tx.operation))
         .map(|(tx, _, commit_ts)| (*tx, *commit_ts))
         .collect();
-    let mut written = Map::new();
+    let mut written = BTreeMap::new();
     for (tx, row, list) in durable.into_iter().flat_map(|durable| durable.locked) {
         if let (Row::Key(key), Some(commit_ts)) = (row, decided.get(&tx)) {
             written.insert((*commit_ts, key), (tx.operation, list));
@@ -462,8 +463,8 @@ fn written<N: Observe<Durable = Durable>>(run: &Run<N>) -> Written {
 }
 
 /// Returns each key's versions, in commit order.
-fn versions(written: &Written) -> Map<Key, Vec<Vec<i64>>> {
-    let mut versions: Map<Key, Vec<Vec<i64>>> = Map::new();
+fn versions(written: &Written) -> BTreeMap<Key, Vec<Vec<i64>>> {
+    let mut versions: BTreeMap<Key, Vec<Vec<i64>>> = BTreeMap::new();
     for ((_, key), (_, list)) in written {
         versions.entry(*key).or_default().push(list.clone());
     }
@@ -473,7 +474,7 @@ fn versions(written: &Written) -> Map<Key, Vec<Vec<i64>>> {
 /// Translates the history for the isolation checker, and appends a final read of all keys.
 fn with_final_reads<N, M>(
     run: &Run<N>,
-    versions: &Map<Key, Vec<Vec<i64>>>,
+    versions: &BTreeMap<Key, Vec<Vec<i64>>>,
     word: impl Fn(Step, i64, Option<&[i64]>) -> M,
 ) -> History<Vec<M>, Vec<M>>
 where
@@ -512,7 +513,7 @@ where
 
 /// Checks that every read of all accounts, and the final state, add up to the initial total, and
 /// that no balance went negative.
-fn sums<N>(run: &Run<N>, versions: &Map<Key, Vec<Vec<i64>>>) -> Judged
+fn sums<N>(run: &Run<N>, versions: &BTreeMap<Key, Vec<Vec<i64>>>) -> Judged
 where
     N: Node<Op = Op, Ret = Ret>,
 {

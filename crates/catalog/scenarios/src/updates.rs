@@ -4,7 +4,7 @@
 use checkers::Judged;
 use checkers::idempotency::{Answer, Idempotency};
 use history::{Event, What};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 
 /// A call's number, formatted for violation messages.
@@ -22,13 +22,13 @@ pub(crate) struct Updates<Op, Ret> {
     /// Keyed by call number, which is unique in a case.
     pub(crate) checker: Idempotency<Call, Op, Ret>,
     /// The call number and operation of each update, by its number in the history.
-    invoked: Map<u32, (Call, Op)>,
+    invoked: BTreeMap<u32, (Call, Op)>,
     events_read: usize,
 }
 
 impl<Op, Ret> Default for Updates<Op, Ret> {
     fn default() -> Self {
-        Self { checker: Idempotency::default(), invoked: Map::new(), events_read: 0 }
+        Self { checker: Idempotency::default(), invoked: BTreeMap::new(), events_read: 0 }
     }
 }
 

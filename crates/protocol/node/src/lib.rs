@@ -15,7 +15,6 @@
 mod cx;
 mod effect;
 mod ids;
-pub mod map;
 mod mutation;
 mod rng;
 pub mod testing;
@@ -25,8 +24,8 @@ pub use rng::{Rng, mix};
 
 pub use effect::{Answer, Effect, EffectKind, Reason, Step, variant};
 pub use ids::{Incarnation, NodeId, RequestId, StepId};
-pub use map::{Map, Set};
 pub use mutation::{Mutation, MutationKind, UnknownMutation};
+pub use std::collections::{BTreeMap as Map, BTreeSet as Set};
 
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt::Debug;

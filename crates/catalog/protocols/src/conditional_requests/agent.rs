@@ -5,7 +5,8 @@ use super::conditions::{NOT_MODIFIED, PRECONDITION_FAILED, PRECONDITION_REQUIRED
 use super::{Context, Exchange, Method, Msg, Request, Response, Timer};
 use crate::backoff::{doubled, jittered};
 use crate::conditional_requests::{Config, Entry, Op, Patient, Ret, View};
-use node::{Map, RequestId};
+use node::RequestId;
+use std::collections::BTreeMap;
 
 /// A cached record and its entity tag. The tag is `None` if the record did not exist.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -42,15 +43,15 @@ struct Task {
 #[derive(Debug)]
 pub struct Agent {
     config: Config,
-    tasks: Map<RequestId, Task>,
-    copies: Map<Patient, Copy>,
+    tasks: BTreeMap<RequestId, Task>,
+    copies: BTreeMap<Patient, Copy>,
     /// The number of HTTP requests sent in this incarnation.
     exchanges: u32,
 }
 
 impl Agent {
     pub(super) fn new(config: &Config) -> Self {
-        let (tasks, copies) = (Map::new(), Map::new());
+        let (tasks, copies) = (BTreeMap::new(), BTreeMap::new());
         Self { config: config.clone(), tasks, copies, exchanges: 0 }
     }
 

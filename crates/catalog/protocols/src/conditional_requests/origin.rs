@@ -3,7 +3,8 @@
 use super::conditions::{self, PRECONDITION_FAILED};
 use super::{Context, Method, Msg, Record, Request, Response};
 use crate::conditional_requests::{Entry, Patient};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 
 /// 200 OK, for a GET and for a PUT that replaces a record.
 const OK: u16 = 200;
@@ -15,7 +16,7 @@ const NOT_FOUND: u16 = 404;
 /// Stores the records and their version numbers.
 #[derive(Debug, Default)]
 pub struct Origin {
-    records: Map<Patient, (Vec<Entry>, u32)>,
+    records: BTreeMap<Patient, (Vec<Entry>, u32)>,
 }
 
 impl Origin {

@@ -3,7 +3,8 @@
 use super::tree::{Command, Path, Tree, Znode};
 use super::{Config, Context, LockNode, Look, Msg, Seen, Timer, View, Zxid, embedded, number};
 use crate::{Raft, replicated};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// One of the servers that replicate the tree.
@@ -14,9 +15,9 @@ pub struct Server {
     raft: Raft<Tree>,
     /// When each session was last heard from, by the local clock. Clients ping all servers, so a
     /// new leader already has these times.
-    heard: Map<Zxid, Duration>,
+    heard: BTreeMap<Zxid, Duration>,
     /// Each client's latest read or watch. This is lost on restart, so clients must resend.
-    connections: Map<NodeId, Connection>,
+    connections: BTreeMap<NodeId, Connection>,
     /// The number of session expiries proposed in this incarnation.
     ends: u32,
 }
@@ -47,8 +48,8 @@ impl Server {
             me,
             patience: config.session,
             raft: Raft::new(me, &config.ensemble),
-            heard: Map::new(),
-            connections: Map::new(),
+            heard: BTreeMap::new(),
+            connections: BTreeMap::new(),
             ends: 0,
         }
     }

@@ -2,8 +2,9 @@
 
 use crate::commit::Outcome;
 use crate::replicated;
-use node::{Map, NodeId, RequestId, Set};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// An item's initial value. Workloads write unique values greater than this.
@@ -105,9 +106,9 @@ pub enum View {
         /// The zxid of the latest change that it has applied.
         zxid: Zxid,
         /// The sessions that have not ended.
-        sessions: Set<Zxid>,
+        sessions: BTreeSet<Zxid>,
         /// The lock znodes.
-        locks: Map<Zxid, LockNode>,
+        locks: BTreeMap<Zxid, LockNode>,
     },
     /// The store, whose state is all in its log.
     Store,

@@ -1,15 +1,16 @@
 //! The store: the resource that the locks protect.
 
 use super::{Access, Context, INITIAL, Msg, Record, Write, Zxid};
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
+use std::collections::BTreeMap;
 
 /// Stores the items, and the highest fencing token seen for each.
 #[derive(Debug, Default)]
 pub struct Store {
-    items: Map<u8, Item>,
+    items: BTreeMap<u8, Item>,
     /// Each client's last write: the request's call number, and the previous value that was
     /// returned for it.
-    last: Map<NodeId, (u32, u32)>,
+    last: BTreeMap<NodeId, (u32, u32)>,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,8 @@
 
 use super::{Outcome, Zxid};
 use crate::replicated::Machine;
-use node::{Map, Set};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A znode's path.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -30,8 +30,8 @@ pub struct Znode {
 pub struct Tree {
     /// The zxid of the latest change.
     pub(super) zxid: Zxid,
-    pub(super) sessions: Set<Zxid>,
-    pub(super) nodes: Map<Path, Znode>,
+    pub(super) sessions: BTreeSet<Zxid>,
+    pub(super) nodes: BTreeMap<Path, Znode>,
 }
 
 /// A command to the replicated tree.

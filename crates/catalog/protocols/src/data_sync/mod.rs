@@ -70,8 +70,9 @@ mod tests;
 pub use shared::*;
 
 use clocks::{Clock, Hybrid};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use store::Store;
 
@@ -133,7 +134,7 @@ pub struct AntiEntropy {
     /// The durable upper bound on timestamps.
     reserved: u64,
     store: Store,
-    drafts: Map<RequestId, Draft>,
+    drafts: BTreeMap<RequestId, Draft>,
     rounds: u16,
     /// The version vector recovered at startup.
     found: Seen,
@@ -163,7 +164,7 @@ impl Node for AntiEntropy {
             clock: Hybrid::start(me.0 as u8, 0),
             reserved: 0,
             store: Store::default(),
-            drafts: Map::new(),
+            drafts: BTreeMap::new(),
             rounds: me.0,
             found: Seen::default(),
             stamped: Vec::new(),

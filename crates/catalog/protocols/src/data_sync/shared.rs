@@ -1,8 +1,9 @@
 //! Data synchronization: the types shared by its protocols, clients and checks.
 
 use clocks::{Clock, Hybrid};
-use node::{Incarnation, Map, NodeId, RequestId};
+use node::{Incarnation, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ impl fmt::Debug for Dot {
 /// A version vector: the highest write counter seen from each replica.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Serialize, serde::Deserialize)]
 #[serde(transparent)]
-pub struct Seen(pub Map<NodeId, u64>);
+pub struct Seen(pub BTreeMap<NodeId, u64>);
 
 impl Seen {
     /// Returns the highest counter seen from `node`.
@@ -150,7 +151,7 @@ pub struct Durable {
     /// The client writes that this replica accepted, in order.
     pub writes: Vec<Written>,
     /// The siblings of each record.
-    pub siblings: Map<Key, Vec<Sibling>>,
+    pub siblings: BTreeMap<Key, Vec<Sibling>>,
     /// Each merge of another replica's writes: the time on the local monotonic clock, and that
     /// replica's version vector.
     pub merged: Vec<(Duration, Seen)>,

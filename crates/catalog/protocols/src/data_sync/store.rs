@@ -2,16 +2,17 @@
 
 use super::{Context, Record, Version};
 use crate::data_sync::{Dot, Durable, Key, Seen, Sibling, Written};
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
+use std::collections::BTreeMap;
 
 /// The writes that a replica has seen, and the versions that none of those writes has replaced.
 #[derive(Debug, Default)]
 pub(super) struct Store {
-    versions: Map<Key, Vec<Version>>,
+    versions: BTreeMap<Key, Vec<Version>>,
     pub(super) seen: Seen,
     /// The number of client writes that this replica has accepted.
     taken: u64,
-    pub(super) done: Map<RequestId, Dot>,
+    pub(super) done: BTreeMap<RequestId, Dot>,
 }
 
 impl Store {

@@ -2,19 +2,20 @@
 
 use super::{Context, Msg, Outcome, Record};
 use crate::idempotency::{Config, Key};
-use node::{NodeId, Set};
+use node::NodeId;
+use std::collections::BTreeSet;
 
 /// Charges cards.
 #[derive(Debug)]
 pub struct Provider {
     limit: u32,
     trouble: u8,
-    charged: Set<Key>,
+    charged: BTreeSet<Key>,
 }
 
 impl Provider {
     pub(super) fn new(config: &Config) -> Self {
-        Self { limit: config.limit, trouble: config.trouble, charged: Set::new() }
+        Self { limit: config.limit, trouble: config.trouble, charged: BTreeSet::new() }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record]) {

@@ -1,7 +1,8 @@
 //! Payments: the types shared by their protocols, clients and checks.
 
-use node::{Map, NodeId, Set};
+use node::NodeId;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -102,14 +103,14 @@ pub enum Role {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// Store: what was credited for each key.
-    pub credits: Map<Key, Vec<u32>>,
+    pub credits: BTreeMap<Key, Vec<u32>>,
     /// Provider: what was charged for each key.
-    pub charges: Map<Key, Vec<u32>>,
+    pub charges: BTreeMap<Key, Vec<u32>>,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// The payments in progress.
-    pub running: Set<Key>,
+    pub running: BTreeSet<Key>,
 }

@@ -3,7 +3,8 @@
 use super::{Context, Msg, Outcome, Record, Timer};
 use crate::backoff::doubled;
 use crate::idempotency::{Config, Key, Op, Ret, View};
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The state of a key's row.
@@ -26,20 +27,20 @@ struct Row {
 #[derive(Debug)]
 pub struct Store {
     config: Config,
-    rows: Map<Key, Row>,
+    rows: BTreeMap<Key, Row>,
     /// Each account's credits, in order. A receipt is a position in this list, from 1.
-    statements: Map<u16, Vec<(Key, u32)>>,
+    statements: BTreeMap<u16, Vec<(Key, u32)>>,
     /// Each tenant's watermark: keys up to this number have expired.
-    expired: Map<u16, u32>,
+    expired: BTreeMap<u16, u32>,
 }
 
 impl Store {
     pub(super) fn new(config: &Config) -> Self {
         Self {
             config: config.clone(),
-            rows: Map::new(),
-            statements: Map::new(),
-            expired: Map::new(),
+            rows: BTreeMap::new(),
+            statements: BTreeMap::new(),
+            expired: BTreeMap::new(),
         }
     }
 

@@ -2,7 +2,8 @@
 
 use super::{Context, Msg, Outcome, Timer};
 use crate::idempotency::{Config, Key, Op, Ret, View};
-use node::{Map, RequestId};
+use node::RequestId;
+use std::collections::BTreeMap;
 
 /// An in-flight payment.
 #[derive(Clone, Copy, Debug)]
@@ -18,13 +19,13 @@ struct Task {
 pub struct Worker {
     config: Config,
     /// The client requests not yet answered.
-    asked: Map<RequestId, Op>,
-    tasks: Map<Key, Task>,
+    asked: BTreeMap<RequestId, Op>,
+    tasks: BTreeMap<Key, Task>,
 }
 
 impl Worker {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), asked: Map::new(), tasks: Map::new() }
+        Self { config: config.clone(), asked: BTreeMap::new(), tasks: BTreeMap::new() }
     }
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {

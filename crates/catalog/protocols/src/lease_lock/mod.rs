@@ -76,9 +76,10 @@ mod tests;
 pub use shared::*;
 
 use holder::Holder;
-use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId, Step, StepId};
+use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId, Step, StepId};
 use serde::{Deserialize, Serialize};
 use server::LockServer;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 use store::{Cell, Store};

@@ -10,11 +10,11 @@ pub struct LockServer {
     logged: u32,
     /// The highest fence ever granted.
     fence: u64,
-    leases: Map<Object, Grant>,
+    leases: BTreeMap<Object, Grant>,
     /// Each owner's last grant, kept in snapshots so that `fence` and `seen` can be restored.
-    last: Map<NodeId, Grant>,
+    last: BTreeMap<NodeId, Grant>,
     /// Each owner's highest request id.
-    seen: Map<NodeId, ReqId>,
+    seen: BTreeMap<NodeId, ReqId>,
     /// The waiting requests, at most one per owner.
     line: Vec<Waiting>,
 }
@@ -176,7 +176,7 @@ impl LockServer {
             return;
         }
         let kept = self.last.values().chain(self.leases.values());
-        let grants: Map<u64, Grant> = kept.map(|grant| (grant.fence, *grant)).collect();
+        let grants: BTreeMap<u64, Grant> = kept.map(|grant| (grant.fence, *grant)).collect();
         let ended = grants.values().filter(|g| self.leases.get(&g.object) != Some(*g));
         let ended = ended.map(|g| Record::Ended { object: g.object, fence: g.fence });
         cx.snapshot(grants.values().map(|grant| Record::Grant(*grant)).chain(ended).collect());

@@ -40,8 +40,9 @@
 //! Holds of one object are disjoint, and a later hold has a higher fence. A holder has at most one
 //! step open, and at most one hold.
 
-use node::{Incarnation, Map, NodeId, RequestId};
+use node::{Incarnation, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 id! {
@@ -209,7 +210,7 @@ pub struct Durable {
     /// Lock server: the highest fence ever granted.
     pub fence: u64,
     /// Store: every object that has been read or written.
-    pub objects: Map<Object, Stored>,
+    pub objects: BTreeMap<Object, Stored>,
 }
 
 /// A lock that a holder believes it holds.

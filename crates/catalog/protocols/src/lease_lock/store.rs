@@ -13,7 +13,7 @@ pub struct Cell {
     /// How many writes were applied.
     count: u64,
     /// Each client's last applied request.
-    done: Map<NodeId, Receipt>,
+    done: BTreeMap<NodeId, Receipt>,
     /// The latest writes, which snapshots keep for the checkers.
     recent: Vec<Applied>,
 }
@@ -61,7 +61,7 @@ pub struct Store {
     compact: u32,
     /// Records since the last snapshot.
     logged: u32,
-    cells: Map<Object, Cell>,
+    cells: BTreeMap<Object, Cell>,
 }
 
 impl Store {
@@ -70,7 +70,7 @@ impl Store {
     }
 
     /// Rebuilds the objects from a log.
-    pub(super) fn durable(log: &[Record]) -> Map<Object, Stored> {
+    pub(super) fn durable(log: &[Record]) -> BTreeMap<Object, Stored> {
         let mut store = Self::default();
         store.on_start(log);
         let stored = |Cell { value, maxtoken, count, recent: writes, .. }| Stored {

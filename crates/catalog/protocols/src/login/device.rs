@@ -6,11 +6,11 @@ use super::*;
 #[derive(Debug)]
 pub struct Device {
     config: Config,
-    sessions: Map<Account, u64>,
+    sessions: BTreeMap<Account, u64>,
     /// The highest epoch known to have ended, by account.
-    ended: Map<Account, u64>,
+    ended: BTreeMap<Account, u64>,
     /// Requests that have not been answered.
-    tasks: Map<RequestId, Task>,
+    tasks: BTreeMap<RequestId, Task>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +22,7 @@ enum Task {
 
 impl Device {
     pub(super) fn new(config: &Config) -> Self {
-        let (sessions, ended, tasks) = (Map::new(), Map::new(), Map::new());
+        let (sessions, ended, tasks) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         Self { config: config.clone(), sessions, ended, tasks }
     }
 

@@ -57,10 +57,11 @@ mod tests;
 pub use shared::*;
 
 use device::Device;
-use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use resource::{Acts, Resource};
 use serde::{Deserialize, Serialize};
 use server::{Book, Server};
+use std::collections::BTreeMap;
 
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

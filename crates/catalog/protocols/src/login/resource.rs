@@ -6,9 +6,9 @@ use super::*;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Acts {
     /// For each account, the highest epoch of any applied action.
-    highest: Map<Account, u64>,
+    highest: BTreeMap<Account, u64>,
     /// Each client's last action: its call number and epoch.
-    done: Map<NodeId, (u32, u64)>,
+    done: BTreeMap<NodeId, (u32, u64)>,
     count: u64,
     /// The most recent actions, which snapshots keep for the checks.
     recent: Vec<Acted>,

@@ -6,12 +6,12 @@ use super::*;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Book {
     /// The highest epoch ever granted.
-    epochs: Map<Account, u64>,
-    live: Map<Account, Session>,
+    epochs: BTreeMap<Account, u64>,
+    live: BTreeMap<Account, Session>,
     /// Sessions replaced by another login, whose devices may not know yet.
-    out: Map<(Account, NodeId), u64>,
+    out: BTreeMap<(Account, NodeId), u64>,
     /// The last login of each (device, client) pair.
-    last: Map<(NodeId, NodeId), Login>,
+    last: BTreeMap<(NodeId, NodeId), Login>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ impl Server {
     }
 
     /// Returns each account's highest epoch and active session, according to a log.
-    pub(super) fn durable(log: &[Record]) -> (Map<Account, u64>, Map<Account, Session>) {
+    pub(super) fn durable(log: &[Record]) -> (BTreeMap<Account, u64>, BTreeMap<Account, Session>) {
         let mut book = Book::default();
         log.iter().for_each(|record| book.apply(record));
         (book.epochs, book.live)

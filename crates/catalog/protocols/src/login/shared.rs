@@ -4,8 +4,9 @@
 //! log in to an account, to act on it, and to log out. A device keeps its sessions in memory, as a
 //! browser does.
 
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 id! {
@@ -114,9 +115,9 @@ pub struct Acted {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// Session server: the highest epoch ever granted.
-    pub epochs: Map<Account, u64>,
+    pub epochs: BTreeMap<Account, u64>,
     /// Session server: each account's active session.
-    pub live: Map<Account, Session>,
+    pub live: BTreeMap<Account, Session>,
     /// Resource: the number of actions applied.
     pub count: u64,
     /// The most recent actions, in order. At least 32 are kept, so that the checks miss none.
@@ -131,7 +132,7 @@ pub enum View {
     /// A device.
     Device {
         /// The epoch of its session for each account.
-        sessions: Map<Account, u64>,
+        sessions: BTreeMap<Account, u64>,
         /// How many requests it has not answered yet.
         pending: usize,
     },

@@ -16,8 +16,9 @@
 //!   **deletes again** after a delay.
 
 use super::product_page::{Commit, Config, Content, Durable, Op, Page, Ret, Role, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Deletes the entry, and then writes.
 pub type CacheDeleteThenWrite = CacheAside<false>;
@@ -54,7 +55,7 @@ pub enum Timer {
 pub struct CacheAside<const AGAIN: bool> {
     config: Config,
     /// The database's pages, or a cache's entries.
-    pages: Map<Page, Content>,
+    pages: BTreeMap<Page, Content>,
 }
 
 impl<const AGAIN: bool> Node for CacheAside<AGAIN> {
@@ -66,7 +67,7 @@ impl<const AGAIN: bool> Node for CacheAside<AGAIN> {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), pages: Map::new() }
+        Self { config: config.clone(), pages: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

@@ -2,8 +2,9 @@
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
-use node::{Cx, Map, NodeId, RequestId, Set};
+use node::{Cx, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -50,9 +51,9 @@ pub type ThreePhaseCommitA = Site<Rules<3>>;
 
 #[derive(Default)]
 pub struct Rules<const PHASES: u8> {
-    checked: Map<TxId, (RequestId, Work)>,
-    acks: Map<TxId, Set<NodeId>>,
-    confirms: Map<TxId, Map<NodeId, bool>>,
+    checked: BTreeMap<TxId, (RequestId, Work)>,
+    acks: BTreeMap<TxId, BTreeSet<NodeId>>,
+    confirms: BTreeMap<TxId, BTreeMap<NodeId, bool>>,
 }
 
 impl<const PHASES: u8> Version for Rules<PHASES> {

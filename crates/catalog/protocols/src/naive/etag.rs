@@ -18,8 +18,9 @@
 //! - On 412: **assume that another writer won**, and start over.
 
 use super::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Uses conditions on reads only.
 pub type EtagOnReads = Etag<false>;
@@ -50,9 +51,9 @@ pub enum Timer {
 #[derive(Debug)]
 pub struct Etag<const IF_MATCH: bool> {
     config: Config,
-    records: Map<Patient, (Vec<Entry>, u32)>,
+    records: BTreeMap<Patient, (Vec<Entry>, u32)>,
     /// An agent's unanswered writes.
-    put: Map<RequestId, Msg>,
+    put: BTreeMap<RequestId, Msg>,
 }
 
 impl<const IF_MATCH: bool> Etag<IF_MATCH> {
@@ -73,7 +74,7 @@ impl<const IF_MATCH: bool> Node for Etag<IF_MATCH> {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), records: Map::new(), put: Map::new() }
+        Self { config: config.clone(), records: BTreeMap::new(), put: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

@@ -15,8 +15,9 @@
 //! - Otherwise: charge the card if requested, credit the account, reply, and **store the key**.
 
 use super::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -41,7 +42,7 @@ pub enum Record {
 #[derive(Debug)]
 pub struct IdempotencyCheckThenAct {
     config: Config,
-    remembered: Map<Key, (Body, Ret)>,
+    remembered: BTreeMap<Key, (Body, Ret)>,
     lines: u32,
 }
 
@@ -54,7 +55,7 @@ impl Node for IdempotencyCheckThenAct {
     type Timer = ();
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), remembered: Map::new(), lines: 0 }
+        Self { config: config.clone(), remembered: BTreeMap::new(), lines: 0 }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

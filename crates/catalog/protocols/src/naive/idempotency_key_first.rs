@@ -13,8 +13,9 @@
 //! - Otherwise: charge the card if requested, credit the account, and reply.
 
 use super::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -38,7 +39,7 @@ pub enum Record {
 #[derive(Debug)]
 pub struct IdempotencyKeyFirst {
     config: Config,
-    keys: Map<Key, (Body, u32)>,
+    keys: BTreeMap<Key, (Body, u32)>,
 }
 
 impl Node for IdempotencyKeyFirst {
@@ -50,7 +51,7 @@ impl Node for IdempotencyKeyFirst {
     type Timer = ();
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), keys: Map::new() }
+        Self { config: config.clone(), keys: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

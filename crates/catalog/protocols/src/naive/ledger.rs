@@ -5,8 +5,9 @@ use super::commit::{
     Action, Config, Durable, DurableBuilder, Executed, Key, Op, Outcome, Reading, Ret, Role, TxId,
     View, execute,
 };
-use node::{Cx, Data, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Data, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// One participant's part of a transaction.
@@ -139,18 +140,18 @@ fn durable(log: &[Record]) -> Durable {
 
 /// A participant's data and locks.
 pub(super) struct Store {
-    balances: Map<Key, i64>,
-    locks: Map<Key, TxId>,
-    prepared: Map<TxId, (RequestId, Vec<(Key, i64)>)>,
+    balances: BTreeMap<Key, i64>,
+    locks: BTreeMap<Key, TxId>,
+    prepared: BTreeMap<TxId, (RequestId, Vec<(Key, i64)>)>,
 }
 
 impl Store {
     pub(super) fn new(config: &Config) -> Self {
         let balances = match &config.role {
             Role::Participant { balances } => balances.iter().copied().collect(),
-            Role::Coordinator { .. } | Role::Acceptor => Map::new(),
+            Role::Coordinator { .. } | Role::Acceptor => BTreeMap::new(),
         };
-        Self { balances, locks: Map::new(), prepared: Map::new() }
+        Self { balances, locks: BTreeMap::new(), prepared: BTreeMap::new() }
     }
 
     /// Replays the log, and takes the locks of prepared transactions again. On first boot, returns
@@ -241,8 +242,8 @@ impl Store {
 pub(super) struct TxTable {
     participants: Vec<NodeId>,
     next: u32,
-    running: Map<TxId, Running>,
-    decisions: Map<TxId, Outcome>,
+    running: BTreeMap<TxId, Running>,
+    decisions: BTreeMap<TxId, Outcome>,
 }
 
 /// A running transaction, whose client is waiting for the result.
@@ -253,7 +254,7 @@ pub(super) struct Running {
     pub(super) parts: Vec<NodeId>,
     /// The participants that write.
     pub(super) writers: Vec<NodeId>,
-    answers: Map<NodeId, Option<Vec<i64>>>,
+    answers: BTreeMap<NodeId, Option<Vec<i64>>>,
 }
 
 impl TxTable {
@@ -262,7 +263,7 @@ impl TxTable {
             Role::Coordinator { participants, .. } => participants.clone(),
             Role::Participant { .. } | Role::Acceptor => Vec::new(),
         };
-        Self { participants, next: 0, running: Map::new(), decisions: Map::new() }
+        Self { participants, next: 0, running: BTreeMap::new(), decisions: BTreeMap::new() }
     }
 
     /// Starts a transaction and returns each participant's work. If the request is invalid or this
@@ -288,7 +289,7 @@ impl TxTable {
         self.next += 1;
         let parts = work.iter().map(|(part, _)| *part).collect();
         let writers = op.writers().into_iter().filter_map(node).collect();
-        let answers = Map::new();
+        let answers = BTreeMap::new();
         self.running.insert(tx, Running { request, op, parts, writers, answers });
         Some((tx, work))
     }
@@ -333,7 +334,7 @@ impl TxTable {
 
     /// Builds the client's response from the answers received so far.
     pub(super) fn committed(&self, running: &Running) -> Ret {
-        let mut seen: Map<NodeId, _> =
+        let mut seen: BTreeMap<NodeId, _> =
             running.answers.iter().map(|(from, read)| (*from, read.iter().flatten())).collect();
         let reads = running.op.items.iter().filter(|item| item.action == Action::Read);
         let values = reads.filter_map(|item| {

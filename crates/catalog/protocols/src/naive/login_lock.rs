@@ -18,8 +18,9 @@
 //! here only so that the checks can tell them apart.)
 
 use crate::login::{Account, Acted, Config, Durable, Op, Ret, Role, Session, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -53,14 +54,14 @@ pub enum Timer {
 pub struct LoginLock {
     config: Config,
     /// Server: the last session number of each account, and the lock table.
-    epochs: Map<Account, u64>,
-    live: Map<Account, Session>,
+    epochs: BTreeMap<Account, u64>,
+    live: BTreeMap<Account, Session>,
     /// Resource: the applied actions and their sessions.
     acts: Vec<Acted>,
-    done: Map<RequestId, u64>,
+    done: BTreeMap<RequestId, u64>,
     /// Device: each account's session number and expiry time, and the unanswered requests.
-    sessions: Map<Account, (u64, Duration)>,
-    tasks: Map<RequestId, (Op, u64)>,
+    sessions: BTreeMap<Account, (u64, Duration)>,
+    tasks: BTreeMap<RequestId, (Op, u64)>,
 }
 
 type Context = Cx<LoginLock>;
@@ -76,12 +77,12 @@ impl Node for LoginLock {
     fn new(_: NodeId, config: &Config) -> Self {
         Self {
             config: config.clone(),
-            epochs: Map::new(),
-            live: Map::new(),
+            epochs: BTreeMap::new(),
+            live: BTreeMap::new(),
             acts: Vec::new(),
-            done: Map::new(),
-            sessions: Map::new(),
-            tasks: Map::new(),
+            done: BTreeMap::new(),
+            sessions: BTreeMap::new(),
+            tasks: BTreeMap::new(),
         }
     }
 

@@ -7,7 +7,7 @@ use crate::{
     commit, conditional_requests, data_sync, idempotency, orders, product_page, queue, register,
     stock,
 };
-use node::Map;
+use std::collections::BTreeMap;
 
 mod cache_aside;
 mod check_then_execute;
@@ -65,7 +65,11 @@ pub use two_phase_locking::TwoPhaseLocking;
 pub use watch_without_exec::WatchWithoutExec;
 
 /// Returns whether a service that has given out `taken` has enough left for a step of an order.
-fn has_enough(config: &orders::Config, taken: &Map<u16, i64>, needs: Option<(u16, i64)>) -> bool {
+fn has_enough(
+    config: &orders::Config,
+    taken: &BTreeMap<u16, i64>,
+    needs: Option<(u16, i64)>,
+) -> bool {
     needs.is_none_or(|(account, amount)| {
         taken.get(&account).unwrap_or(&0) + amount <= i64::from(config.opening)
     })

@@ -15,8 +15,9 @@
 
 use super::optimistic_get_set::{OptimisticGetSet, Record, Timer};
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -31,7 +32,7 @@ pub enum Msg {
 #[derive(Debug)]
 pub struct OptimisticByValue {
     config: Config,
-    rows: Map<Item, Row>,
+    rows: BTreeMap<Item, Row>,
 }
 
 impl OptimisticByValue {
@@ -49,7 +50,7 @@ impl Node for OptimisticByValue {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), rows: Map::new() }
+        Self { config: config.clone(), rows: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

@@ -12,8 +12,9 @@
 //! - On `Ok`: reply.
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -37,7 +38,7 @@ pub enum Timer {
 #[derive(Debug)]
 pub struct OptimisticGetSet {
     config: Config,
-    rows: Map<Item, Row>,
+    rows: BTreeMap<Item, Row>,
 }
 
 impl Node for OptimisticGetSet {
@@ -49,7 +50,7 @@ impl Node for OptimisticGetSet {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), rows: Map::new() }
+        Self { config: config.clone(), rows: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

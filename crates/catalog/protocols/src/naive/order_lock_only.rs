@@ -17,8 +17,9 @@
 //! Orders cannot be cancelled: a cancel request waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, End, Move, Op, Order, Ret, Role, Step, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -60,13 +61,13 @@ struct Progress {
 pub struct OrderLockOnly {
     config: Config,
     /// Lock server: the holder of each order's lock.
-    held: Map<u32, NodeId>,
+    held: BTreeMap<u32, NodeId>,
     /// Worker: the state of each requested order.
-    orders: Map<u32, Progress>,
+    orders: BTreeMap<u32, Progress>,
     /// Shipping: the outcome of each finished order.
-    ended: Map<u32, Ret>,
+    ended: BTreeMap<u32, Ret>,
     /// Service: the amount taken from each account.
-    taken: Map<u16, i64>,
+    taken: BTreeMap<u16, i64>,
 }
 
 impl OrderLockOnly {
@@ -128,8 +129,8 @@ impl Node for OrderLockOnly {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        let (held, orders) = (Map::new(), Map::new());
-        let (ended, taken) = (Map::new(), Map::new());
+        let (held, orders) = (BTreeMap::new(), BTreeMap::new());
+        let (ended, taken) = (BTreeMap::new(), BTreeMap::new());
         Self { config: config.clone(), held, orders, ended, taken }
     }
 

@@ -16,9 +16,9 @@
 //!   unacknowledged ones.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId, Set};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Letter {
@@ -55,8 +55,8 @@ pub struct QueueAcknowledgeFirst {
     /// Broker: the workers waiting for a message.
     idle: VecDeque<NodeId>,
     /// Front end: the client requests waiting for a result.
-    waiting: Set<RequestId>,
-    lines: Map<u16, u32>,
+    waiting: BTreeSet<RequestId>,
+    lines: BTreeMap<u16, u32>,
 }
 
 impl QueueAcknowledgeFirst {
@@ -82,8 +82,8 @@ impl Node for QueueAcknowledgeFirst {
             config: config.clone(),
             stored: VecDeque::new(),
             idle: VecDeque::new(),
-            waiting: Set::new(),
-            lines: Map::new(),
+            waiting: BTreeSet::new(),
+            lines: BTreeMap::new(),
         }
     }
 

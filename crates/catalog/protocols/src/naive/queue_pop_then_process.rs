@@ -14,9 +14,9 @@
 //! - A front end pops a result and gives it to **the client that has waited longest**.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -47,7 +47,7 @@ pub struct QueuePopThenProcess {
     idle: [VecDeque<NodeId>; 2],
     /// Front end: the waiting clients, oldest first.
     waiting: VecDeque<RequestId>,
-    lines: Map<u16, u32>,
+    lines: BTreeMap<u16, u32>,
 }
 
 impl QueuePopThenProcess {
@@ -83,7 +83,7 @@ impl Node for QueuePopThenProcess {
             results: VecDeque::new(),
             idle: Default::default(),
             waiting: VecDeque::new(),
-            lines: Map::new(),
+            lines: BTreeMap::new(),
         }
     }
 

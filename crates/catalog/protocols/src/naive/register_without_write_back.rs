@@ -21,8 +21,9 @@
 //! compaction.
 
 use super::register::{Cell, Config, Durable, Op, QuorumRegister, Record, Recorded, Ret, Ts, View};
-use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -49,7 +50,7 @@ struct Running {
     request: RequestId,
     round: (Incarnation, u32),
     phase: Phase,
-    heard: Map<NodeId, Cell>,
+    heard: BTreeMap<NodeId, Cell>,
 }
 
 /// A node: a front end, and a replica if it is listed as one.
@@ -58,7 +59,7 @@ pub struct RegisterWithoutWriteBack {
     config: Config,
     durable: Durable,
     rounds: u32,
-    running: Map<NodeId, Running>,
+    running: BTreeMap<NodeId, Running>,
 }
 
 impl Node for RegisterWithoutWriteBack {
@@ -71,7 +72,7 @@ impl Node for RegisterWithoutWriteBack {
 
     fn new(_: NodeId, config: &Config) -> Self {
         let config = config.clone();
-        Self { config, durable: Durable::default(), rounds: 0, running: Map::new() }
+        Self { config, durable: Durable::default(), rounds: 0, running: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {
@@ -121,7 +122,7 @@ impl RegisterWithoutWriteBack {
     fn begin(&mut self, request: RequestId, phase: Phase, cx: &mut Cx<Self>) {
         self.rounds += 1;
         let round = (cx.incarnation(), self.rounds);
-        let run = Running { request, round, phase, heard: Map::new() };
+        let run = Running { request, round, phase, heard: BTreeMap::new() };
         self.running.insert(request.client, run);
         self.ask(request.client, cx);
     }

@@ -15,9 +15,9 @@
 
 use super::optimistic_get_set::Timer;
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -46,9 +46,9 @@ struct Lock {
 #[derive(Debug)]
 pub struct RowLockPooled {
     config: Config,
-    rows: Map<Item, Row>,
+    rows: BTreeMap<Item, Row>,
     /// Store: the session locks. Each worker's pool has a single session.
-    locks: Map<Item, Lock>,
+    locks: BTreeMap<Item, Lock>,
 }
 
 impl RowLockPooled {
@@ -89,7 +89,7 @@ impl Node for RowLockPooled {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), rows: Map::new(), locks: Map::new() }
+        Self { config: config.clone(), rows: BTreeMap::new(), locks: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

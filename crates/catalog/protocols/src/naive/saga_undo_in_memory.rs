@@ -15,8 +15,9 @@
 //! Orders cannot be cancelled: a cancel request waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -46,9 +47,9 @@ struct Progress {
 #[derive(Debug)]
 pub struct SagaUndoInMemory {
     config: Config,
-    orders: Map<u32, Progress>,
+    orders: BTreeMap<u32, Progress>,
     /// Service: the amount taken from each account.
-    taken: Map<u16, i64>,
+    taken: BTreeMap<u16, i64>,
 }
 
 impl SagaUndoInMemory {
@@ -94,7 +95,7 @@ impl Node for SagaUndoInMemory {
     type Timer = ();
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), orders: Map::new(), taken: Map::new() }
+        Self { config: config.clone(), orders: BTreeMap::new(), taken: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

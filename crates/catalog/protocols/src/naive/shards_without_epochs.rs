@@ -16,8 +16,9 @@
 
 use crate::sharded_kv::Shard;
 use crate::sharded_kv::{Config, Op, Range, Ret, Role, Step, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -38,8 +39,8 @@ pub struct ShardsWithoutEpochs {
     me: NodeId,
     config: Config,
     /// The last known owner of each range.
-    owners: Map<Range, NodeId>,
-    shards: Map<Range, Shard>,
+    owners: BTreeMap<Range, NodeId>,
+    shards: BTreeMap<Range, Shard>,
 }
 
 impl ShardsWithoutEpochs {
@@ -76,7 +77,7 @@ impl Node for ShardsWithoutEpochs {
     type Timer = ();
 
     fn new(me: NodeId, config: &Config) -> Self {
-        let owners: Map<Range, NodeId> = config.ranges().collect();
+        let owners: BTreeMap<Range, NodeId> = config.ranges().collect();
         let own = owners.iter().filter(|(_, owner)| **owner == me);
         let shards = own.map(|(range, _)| (*range, Shard::default())).collect();
         Self { me, config: config.clone(), owners, shards }

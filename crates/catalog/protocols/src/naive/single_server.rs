@@ -8,7 +8,8 @@
 //! Requests are deduplicated, so losing state is its only flaw.
 
 use crate::replicated::{Config, Durable, Machine, Members, Op, Ret, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
+use std::collections::BTreeMap;
 
 /// The server, or a node that redirects clients to it.
 pub struct SingleServer<M: Machine> {
@@ -16,7 +17,7 @@ pub struct SingleServer<M: Machine> {
     server: NodeId,
     machine: M,
     /// The last request of each client, and its answer.
-    answered: Map<NodeId, (u32, M::Answer)>,
+    answered: BTreeMap<NodeId, (u32, M::Answer)>,
 }
 
 impl<M: Machine> Node for SingleServer<M> {
@@ -30,7 +31,7 @@ impl<M: Machine> Node for SingleServer<M> {
     /// Creates a node. The first member in `config` acts as the server.
     fn new(me: NodeId, config: &Config) -> Self {
         let server = config.members.first().copied().unwrap_or(me);
-        Self { me, server, machine: M::default(), answered: Map::new() }
+        Self { me, server, machine: M::default(), answered: BTreeMap::new() }
     }
 
     /// Starts empty, since nothing is ever logged.

@@ -15,8 +15,9 @@
 //!   values.
 
 use super::data_sync::{Config, Dot, Durable, Key, Op, Ret, Sibling, View, Written};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Orders writes by wall clock.
 pub type SyncWallClock = SyncLastWriter<true>;
@@ -58,11 +59,11 @@ pub struct SyncLastWriter<const WALL: bool> {
 /// The latest value of each record, and the number of writes that this replica accepted.
 #[derive(Debug, Default)]
 struct Table {
-    entries: Map<Key, Entry>,
+    entries: BTreeMap<Key, Entry>,
     written: u64,
     /// The highest timestamp seen.
     latest: u64,
-    done: Map<RequestId, Dot>,
+    done: BTreeMap<RequestId, Dot>,
 }
 
 impl Table {

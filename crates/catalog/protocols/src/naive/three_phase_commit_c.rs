@@ -14,8 +14,9 @@
 
 use super::commit::{Op, Outcome, TxId};
 use super::ledger::{Record, Running, Site, Version, Work};
-use node::{Cx, Map, NodeId, RequestId, Set};
+use node::{Cx, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -35,11 +36,11 @@ pub type ThreePhaseCommitC = Site<Rules>;
 #[derive(Default)]
 pub struct Rules {
     /// Transactions that got a No.
-    refused: Map<RequestId, (TxId, Running)>,
+    refused: BTreeMap<RequestId, (TxId, Running)>,
     /// The participants that have confirmed each transaction.
-    confirms: Map<TxId, (Running, Set<NodeId>)>,
+    confirms: BTreeMap<TxId, (Running, BTreeSet<NodeId>)>,
     /// The transactions committed at this participant.
-    committed: Set<TxId>,
+    committed: BTreeSet<TxId>,
 }
 
 impl Version for Rules {
@@ -106,6 +107,6 @@ impl ThreePhaseCommitC {
         let request = running.request;
         running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx, request }));
         cx.set_timer(self.timeout, tx);
-        self.state.confirms.insert(tx, (running, Set::new()));
+        self.state.confirms.insert(tx, (running, BTreeSet::new()));
     }
 }

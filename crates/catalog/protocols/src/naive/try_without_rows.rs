@@ -15,8 +15,9 @@
 
 use crate::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
 use crate::orders_tcc::{BRANCHES, Call, step};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -41,9 +42,9 @@ struct Progress {
 #[derive(Debug)]
 pub struct TryWithoutRows {
     config: Config,
-    orders: Map<u32, Progress>,
+    orders: BTreeMap<u32, Progress>,
     /// Service: the amount taken from each account.
-    taken: Map<u16, i64>,
+    taken: BTreeMap<u16, i64>,
 }
 
 impl TryWithoutRows {
@@ -76,7 +77,7 @@ impl Node for TryWithoutRows {
     type Timer = ();
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), orders: Map::new(), taken: Map::new() }
+        Self { config: config.clone(), orders: BTreeMap::new(), taken: BTreeMap::new() }
     }
 
     fn on_start(&mut self, log: &[Record], _: &mut Cx<Self>) {

@@ -12,8 +12,9 @@
 //! - On `Queued`: reply.
 
 use super::stock::{Config, Durable, Op, Ret, Role, Row, View};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
@@ -28,7 +29,7 @@ pub enum Msg {
 pub struct WatchWithoutExec {
     config: Config,
     /// Store: the queued write of each connection. Each request has its own connection.
-    queued: Map<RequestId, Row>,
+    queued: BTreeMap<RequestId, Row>,
 }
 
 impl Node for WatchWithoutExec {
@@ -40,7 +41,7 @@ impl Node for WatchWithoutExec {
     type Timer = (RequestId, Op);
 
     fn new(_: NodeId, config: &Config) -> Self {
-        Self { config: config.clone(), queued: Map::new() }
+        Self { config: config.clone(), queued: BTreeMap::new() }
     }
 
     fn on_start(&mut self, _: &[()], _: &mut Cx<Self>) {}

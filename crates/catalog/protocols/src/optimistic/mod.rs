@@ -44,8 +44,9 @@ mod tests;
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
 use crate::backoff::{doubled, jittered};
-use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A row's version: the number of times that it has been written.
 pub type Version = u64;
@@ -114,8 +115,8 @@ type Context = Cx<Optimistic>;
 /// Stores versioned rows and the results of finished operations.
 #[derive(Debug, Default)]
 pub struct Store {
-    rows: Map<Item, (Row, Version)>,
-    done: Map<RequestId, Ret>,
+    rows: BTreeMap<Item, (Row, Version)>,
+    done: BTreeMap<RequestId, Ret>,
 }
 
 impl Store {
@@ -184,7 +185,7 @@ struct Task {
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
-    tasks: Map<RequestId, Task>,
+    tasks: BTreeMap<RequestId, Task>,
     /// The number of attempts made in this incarnation.
     attempts: u32,
 }
@@ -303,7 +304,7 @@ impl Node for Optimistic {
         match config.role {
             Role::Store => Self::Store(Store::default()),
             Role::Worker => {
-                Self::Worker(Worker { config: config.clone(), tasks: Map::new(), attempts: 0 })
+                Self::Worker(Worker { config: config.clone(), tasks: BTreeMap::new(), attempts: 0 })
             }
         }
     }

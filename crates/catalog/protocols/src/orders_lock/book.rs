@@ -2,7 +2,8 @@
 
 use super::service::Tokens;
 use super::{Config, Context, Locks, Msg, Order, Record, Stage, Timer, View};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Stores the state of each order. Marking an order as completed also ships it.
@@ -10,7 +11,7 @@ use std::time::Duration;
 pub struct Book {
     patience: Duration,
     workers: Vec<NodeId>,
-    orders: Map<u32, (Order, Stage)>,
+    orders: BTreeMap<u32, (Order, Stage)>,
     tokens: Tokens,
     /// The number of idle orders handed to workers in this incarnation.
     handed: usize,
@@ -33,7 +34,7 @@ impl Stage {
 
 impl Book {
     pub(super) fn new(config: &Config, locks: &Locks) -> Self {
-        let (orders, tokens) = (Map::new(), Tokens::default());
+        let (orders, tokens) = (BTreeMap::new(), Tokens::default());
         let (patience, workers) = (config.patience, locks.workers.clone());
         Self { patience, workers, orders, tokens, handed: 0 }
     }

@@ -2,7 +2,8 @@
 //! highest fencing token of each order in the same log.
 
 use super::{Config, Context, Msg, Order, Record, Step, View};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 
 /// The recorded outcome of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -14,7 +15,7 @@ enum Row {
 
 /// The highest fence of each order.
 #[derive(Default, Debug)]
-pub struct Tokens(Map<u32, u64>);
+pub struct Tokens(BTreeMap<u32, u64>);
 
 impl Tokens {
     pub(super) fn note(&mut self, number: u32, fence: u64) {
@@ -45,15 +46,15 @@ impl Tokens {
 #[derive(Debug)]
 pub struct Service {
     config: Config,
-    rows: Map<(u32, Step), Row>,
+    rows: BTreeMap<(u32, Step), Row>,
     /// The amount taken from each account.
-    taken: Map<u16, i64>,
+    taken: BTreeMap<u16, i64>,
     tokens: Tokens,
 }
 
 impl Service {
     pub(super) fn new(config: &Config) -> Self {
-        let (rows, taken, tokens) = (Map::new(), Map::new(), Tokens::default());
+        let (rows, taken, tokens) = (BTreeMap::new(), BTreeMap::new(), Tokens::default());
         Self { config: config.clone(), rows, taken, tokens }
     }
 

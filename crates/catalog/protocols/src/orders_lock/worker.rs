@@ -4,8 +4,8 @@ use super::{Cause, Config, Context, LockMsg, Locks, Msg, Order, Stage, Step, Tim
 use super::{Op, Ret, lease_config};
 use crate::LeaseLock;
 use crate::lease_lock::Object;
-use node::{Map, NodeId, RequestId, Set};
-use std::collections::VecDeque;
+use node::{NodeId, RequestId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// The pending requests for one order.
@@ -16,7 +16,7 @@ struct Asked {
     /// Whether a client has cancelled it.
     cancelled: bool,
     /// The requests waiting for the outcome.
-    requests: Set<RequestId>,
+    requests: BTreeSet<RequestId>,
 }
 
 /// The step that an attempt is waiting on.
@@ -51,7 +51,7 @@ pub struct Worker {
     server: NodeId,
     ttl: Duration,
     validity: Duration,
-    asked: Map<u32, Asked>,
+    asked: BTreeMap<u32, Asked>,
     /// The ids of the pending orders; the first is in progress.
     queue: VecDeque<u32>,
     /// The attempt in progress. `None` if and only if the queue is empty.
@@ -71,7 +71,7 @@ impl Worker {
             server: locks.server,
             ttl: locks.ttl,
             validity: lease_config(locks).validity(),
-            asked: Map::new(),
+            asked: BTreeMap::new(),
             queue: VecDeque::new(),
             attempt: None,
             attempts: 0,

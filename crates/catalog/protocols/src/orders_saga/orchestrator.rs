@@ -1,7 +1,8 @@
 //! The orchestrator, which keeps the saga log and drives each order.
 
 use super::{Cause, Config, Context, Msg, Op, Order, PIVOT, Record, Ret, Step, Timer, View};
-use node::{Map, RequestId, Set};
+use node::RequestId;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An order's phase.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,19 +19,19 @@ struct Saga {
     order: Order,
     phase: Phase,
     /// The requests waiting for the outcome.
-    asked: Set<RequestId>,
+    asked: BTreeSet<RequestId>,
 }
 
 /// Takes orders and drives them to completion.
 #[derive(Debug)]
 pub struct Orchestrator {
     config: Config,
-    sagas: Map<u32, Saga>,
+    sagas: BTreeMap<u32, Saga>,
 }
 
 impl Orchestrator {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), sagas: Map::new() }
+        Self { config: config.clone(), sagas: BTreeMap::new() }
     }
 
     /// Replays the log and resumes every unfinished saga.
@@ -52,7 +53,7 @@ impl Orchestrator {
         let (number, phase) = match *record {
             Record::Started { order } => {
                 let phase = Phase::Forward(Step::Reserve);
-                self.sagas.insert(order.number, Saga { order, phase, asked: Set::new() });
+                self.sagas.insert(order.number, Saga { order, phase, asked: BTreeSet::new() });
                 return;
             }
             Record::Done { number, step } => {

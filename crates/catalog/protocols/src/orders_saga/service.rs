@@ -1,7 +1,8 @@
 //! A service, which keeps its accounts and the outcome of each step in the same log.
 
 use super::{Config, Context, Msg, Order, Record, Step, View};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 
 /// The recorded outcome of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,14 +18,14 @@ enum Row {
 #[derive(Debug)]
 pub struct Service {
     config: Config,
-    rows: Map<(u32, Step), Row>,
+    rows: BTreeMap<(u32, Step), Row>,
     /// The amount taken from each account.
-    taken: Map<u16, i64>,
+    taken: BTreeMap<u16, i64>,
 }
 
 impl Service {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), rows: Map::new(), taken: Map::new() }
+        Self { config: config.clone(), rows: BTreeMap::new(), taken: BTreeMap::new() }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record]) {

@@ -2,21 +2,22 @@
 //! call for each order in the same log.
 
 use super::{Call, Config, Context, Msg, Order, Record, View, step};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 
 /// The stock, payment or shipping service.
 #[derive(Debug)]
 pub struct Branch {
     config: Config,
     /// The last call applied for each order.
-    rows: Map<u32, Call>,
+    rows: BTreeMap<u32, Call>,
     /// The amount taken from each account.
-    taken: Map<u16, i64>,
+    taken: BTreeMap<u16, i64>,
 }
 
 impl Branch {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), rows: Map::new(), taken: Map::new() }
+        Self { config: config.clone(), rows: BTreeMap::new(), taken: BTreeMap::new() }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record]) {

@@ -3,7 +3,8 @@
 use super::{
     BRANCHES, Call, Cause, Config, Context, Msg, Op, Order, Record, Ret, Role, Step, Timer, View,
 };
-use node::{Map, NodeId, RequestId, Set};
+use node::{NodeId, RequestId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An order and its progress.
 #[derive(Debug)]
@@ -12,9 +13,9 @@ struct Progress {
     /// The logged outcome, once decided.
     decided: Option<Ret>,
     /// The branches that have not answered the current call.
-    missing: Set<Role>,
+    missing: BTreeSet<Role>,
     /// The requests waiting for the outcome.
-    asked: Set<RequestId>,
+    asked: BTreeSet<RequestId>,
 }
 
 impl Progress {
@@ -32,12 +33,12 @@ impl Progress {
 #[derive(Debug)]
 pub struct Coordinator {
     config: Config,
-    orders: Map<u32, Progress>,
+    orders: BTreeMap<u32, Progress>,
 }
 
 impl Coordinator {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), orders: Map::new() }
+        Self { config: config.clone(), orders: BTreeMap::new() }
     }
 
     /// Replays the log and resumes every unfinished order.
@@ -58,7 +59,7 @@ impl Coordinator {
     fn apply(&mut self, record: &Record) {
         let (number, decided, missing) = match *record {
             Record::Started { order } => {
-                let (missing, asked) = (BRANCHES.into(), Set::new());
+                let (missing, asked) = (BRANCHES.into(), BTreeSet::new());
                 let progress = Progress { order, decided: None, missing, asked };
                 self.orders.insert(order.number, progress);
                 return;
@@ -66,7 +67,7 @@ impl Coordinator {
             Record::Decided { number, ret } => (number, Some(ret), BRANCHES.into()),
             Record::Ended { number } => {
                 let decided = self.orders.get(&number).and_then(|progress| progress.decided);
-                (number, decided, Set::new())
+                (number, decided, BTreeSet::new())
             }
             Record::Called { .. } => return, // a branch's
         };

@@ -1,12 +1,12 @@
 //! The Paxos acceptor.
 
 use super::*;
-use node::Map;
+use std::collections::BTreeMap;
 
 /// Takes part in consensus on the participants' votes. It also acts as a transaction's leader when
 /// a participant asks it for an outcome that it does not know.
 pub struct Acceptor {
-    txs: Map<TxId, Instances>,
+    txs: BTreeMap<TxId, Instances>,
     leader: Leader,
 }
 
@@ -14,12 +14,12 @@ pub struct Acceptor {
 #[derive(Default)]
 struct Instances {
     promised: Ballot,
-    accepted: Map<NodeId, (Ballot, Vote)>,
+    accepted: BTreeMap<NodeId, (Ballot, Vote)>,
 }
 
 impl Acceptor {
     pub(super) fn new(config: &Config) -> Self {
-        Self { txs: Map::new(), leader: Leader::new(config) }
+        Self { txs: BTreeMap::new(), leader: Leader::new(config) }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record]) {

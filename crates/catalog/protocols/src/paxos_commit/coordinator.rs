@@ -2,7 +2,7 @@
 
 use super::leader::Decided;
 use super::*;
-use node::Map;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Takes client requests and leads ballot 0.
@@ -11,7 +11,7 @@ pub struct Coordinator {
     acceptors: Vec<NodeId>,
     vote_timeout: Duration,
     next: u32,
-    requests: Map<TxId, (RequestId, Op)>,
+    requests: BTreeMap<TxId, (RequestId, Op)>,
     leader: Leader,
 }
 
@@ -22,7 +22,7 @@ impl Coordinator {
             acceptors: acceptors.to_vec(),
             vote_timeout: config.vote_timeout,
             next: 0,
-            requests: Map::new(),
+            requests: BTreeMap::new(),
             leader: Leader::new(config),
         }
     }
@@ -78,7 +78,7 @@ impl Coordinator {
         if decided.outcome == Outcome::Abort {
             return cx.fail(*request, "somebody has voted to abort, or not in time");
         }
-        let mut seen: Map<NodeId, _> = Map::new();
+        let mut seen: BTreeMap<NodeId, _> = BTreeMap::new();
         for (participant, vote) in &decided.votes {
             if let Vote::Prepared { values } = vote {
                 seen.insert(*participant, values.iter());

@@ -1,7 +1,7 @@
 //! The leader role, which the coordinator and every acceptor can take.
 
 use super::*;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The cap on the backoff, so that a transaction finishes soon after a long partition heals.
@@ -10,8 +10,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(4);
 /// Drives transactions to a decision. It has no durable state.
 pub struct Leader {
     pause: Duration,
-    attempts: Map<TxId, Attempt>,
-    outcomes: Map<TxId, Outcome>,
+    attempts: BTreeMap<TxId, Attempt>,
+    outcomes: BTreeMap<TxId, Outcome>,
 }
 
 struct Attempt {
@@ -33,10 +33,10 @@ impl Attempt {
 enum Phase {
     /// Phase 1a has been sent. Maps each acceptor that has promised to the votes that it had
     /// accepted.
-    Promises(Map<NodeId, Vec<Accepted>>),
+    Promises(BTreeMap<NodeId, Vec<Accepted>>),
     /// Phase 2a has been sent. Maps each participant to its vote and the acceptors that have
     /// accepted that vote.
-    Votes(Map<NodeId, (Vote, Set<NodeId>)>),
+    Votes(BTreeMap<NodeId, (Vote, BTreeSet<NodeId>)>),
 }
 
 /// A transaction's outcome, once enough votes are chosen.
@@ -45,12 +45,12 @@ pub(super) struct Decided {
     pub(super) group: Group,
     pub(super) ballot: Ballot,
     /// The vote chosen for each participant whose Paxos instance has reached consensus.
-    pub(super) votes: Map<NodeId, Vote>,
+    pub(super) votes: BTreeMap<NodeId, Vote>,
 }
 
 impl Leader {
     pub(super) fn new(config: &Config) -> Self {
-        Self { pause: config.resend_interval, attempts: Map::new(), outcomes: Map::new() }
+        Self { pause: config.resend_interval, attempts: BTreeMap::new(), outcomes: BTreeMap::new() }
     }
 
     /// Starts leading ballot 0, in which the participants propose. Only the coordinator does this.
@@ -61,7 +61,7 @@ impl Leader {
         patience: Duration,
         cx: &mut Cx<PaxosCommit>,
     ) {
-        let phase = Phase::Votes(Map::new());
+        let phase = Phase::Votes(BTreeMap::new());
         self.attempts.insert(tx, Attempt::new(group, phase));
         cx.set_timer(patience, Timer::Lead(tx));
     }
@@ -106,7 +106,7 @@ impl Leader {
             return;
         }
         cx.mark("a new leader took over");
-        let phase = Phase::Promises(Map::new());
+        let phase = Phase::Promises(BTreeMap::new());
         self.attempts.insert(tx, Attempt::new(group, phase));
         self.lead(tx, cx);
     }
@@ -118,7 +118,7 @@ impl Leader {
         let Some(attempt) = self.attempts.get_mut(&tx) else { return };
         let round = attempt.highest.max(attempt.ballot.round) + 1;
         attempt.ballot = Ballot { round, incarnation: cx.incarnation(), leader: cx.me() };
-        attempt.phase = Phase::Promises(Map::new());
+        attempt.phase = Phase::Promises(BTreeMap::new());
         for &to in &attempt.group.acceptors {
             cx.send(to, Msg::Phase1a { tx, ballot: attempt.ballot });
         }
@@ -163,7 +163,7 @@ impl Leader {
             let (votes, participants) = (votes.clone(), group.participants.clone());
             cx.send(to, Msg::Phase2a { tx, ballot, votes, participants });
         }
-        attempt.phase = Phase::Votes(Map::new());
+        attempt.phase = Phase::Votes(BTreeMap::new());
     }
 
     /// Handles an acceptor's phase 2b by counting it towards each vote that it carries. Only
@@ -182,11 +182,11 @@ impl Leader {
             return None;
         }
         for (participant, vote) in votes {
-            seen.entry(participant).or_insert_with(|| (vote, Set::new())).1.insert(from);
+            seen.entry(participant).or_insert_with(|| (vote, BTreeSet::new())).1.insert(from);
         }
         let majority = attempt.group.majority();
         let chosen = seen.iter().filter(|(_, (_, by))| by.len() >= majority);
-        let votes: Map<NodeId, Vote> =
+        let votes: BTreeMap<NodeId, Vote> =
             chosen.map(|(participant, (vote, _))| (*participant, vote.clone())).collect();
         let outcome = if votes.values().any(Vote::aborts) {
             Outcome::Abort

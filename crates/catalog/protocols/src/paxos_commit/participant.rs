@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::commit::execute;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 use std::time::Duration;
 
@@ -12,11 +12,11 @@ pub struct Participant {
     /// The delay between voting and the first inquiry.
     patience: Duration,
     inquiry_interval: Duration,
-    balances: Map<Key, i64>,
-    locks: Map<Key, TxId>,
+    balances: BTreeMap<Key, i64>,
+    locks: BTreeMap<Key, TxId>,
     /// The operations already applied to the balances.
-    applied: Set<RequestId>,
-    txs: Map<TxId, State>,
+    applied: BTreeSet<RequestId>,
+    txs: BTreeMap<TxId, State>,
 }
 
 enum State {
@@ -36,9 +36,9 @@ impl Participant {
             patience: config.work_timeout,
             inquiry_interval: config.inquiry_interval,
             balances: balances.iter().copied().collect(),
-            locks: Map::new(),
-            applied: Set::new(),
-            txs: Map::new(),
+            locks: BTreeMap::new(),
+            applied: BTreeSet::new(),
+            txs: BTreeMap::new(),
         }
     }
 

@@ -1,7 +1,8 @@
 //! The tablet server, which updates each row atomically.
 
 use super::{Config, Context, Fate, Msg, Record, Row, Ts, Tx, Value, View, primary};
-use node::{Map, NodeId, Set};
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A transaction's lock on a row.
@@ -16,12 +17,12 @@ struct Lock {
 #[derive(Debug, Default)]
 struct Columns {
     /// The staged values, by `start_ts`.
-    data: Map<Ts, Value>,
+    data: BTreeMap<Ts, Value>,
     lock: Option<Lock>,
     /// The `start_ts` of each committed write, by `commit_ts`.
-    write: Map<Ts, Ts>,
+    write: BTreeMap<Ts, Ts>,
     /// The rolled-back transactions, which may not lock the row again.
-    rolled_back: Set<Ts>,
+    rolled_back: BTreeSet<Ts>,
 }
 
 impl Columns {
@@ -43,12 +44,12 @@ impl Columns {
 #[derive(Debug)]
 pub struct Tablet {
     lock_ttl: Duration,
-    rows: Map<Row, Columns>,
+    rows: BTreeMap<Row, Columns>,
 }
 
 impl Tablet {
     pub(super) fn new(config: &Config) -> Self {
-        Self { lock_ttl: config.lock_ttl, rows: Map::new() }
+        Self { lock_ttl: config.lock_ttl, rows: BTreeMap::new() }
     }
 
     /// Replays the log. Recovered locks count as just renewed, since workers could not renew them

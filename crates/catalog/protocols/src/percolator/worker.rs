@@ -7,7 +7,8 @@ use super::{
     View, primary,
 };
 use crate::backoff::{doubled, jittered};
-use node::{Map, NodeId, RequestId, Set};
+use node::{NodeId, RequestId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,11 +35,11 @@ struct Task {
     question: Question,
     tx: Tx,
     /// The rows whose tablets have not responded yet.
-    missing: Set<Row>,
+    missing: BTreeSet<Row>,
     /// The snapshot values read so far.
     lists: Lists,
     /// The values to write.
-    writes: Map<Row, Value>,
+    writes: BTreeMap<Row, Value>,
     /// How many attempts have ended with a conflict.
     conflicts: u32,
     /// The number of retransmissions in this phase.
@@ -49,14 +50,14 @@ struct Task {
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
-    tasks: Map<RequestId, Task>,
+    tasks: BTreeMap<RequestId, Task>,
     /// The number of timestamp requests made in this incarnation.
     questions: u32,
 }
 
 impl Worker {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), tasks: Map::new(), questions: 0 }
+        Self { config: config.clone(), tasks: BTreeMap::new(), questions: 0 }
     }
 
     pub(super) fn view(&self) -> View {
@@ -72,9 +73,9 @@ impl Worker {
             phase: Phase::Starting,
             question: Question { operation: request, life: cx.incarnation(), nth: 0 },
             tx: Tx { start_ts: 0, operation: request },
-            missing: Set::new(),
+            missing: BTreeSet::new(),
             lists: Lists::new(),
-            writes: Map::new(),
+            writes: BTreeMap::new(),
             conflicts: 0,
             repeats: 0,
         };

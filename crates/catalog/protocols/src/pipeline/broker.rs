@@ -2,19 +2,20 @@
 
 use super::log::{Log, Place};
 use super::{Config, Context, Entry, Msg, Op, Partition, Record, Ret};
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
+use std::collections::BTreeMap;
 
 /// Stores the partitions that it leads.
 #[derive(Debug)]
 pub struct Broker {
     me: NodeId,
     config: Config,
-    logs: Map<Partition, Log>,
+    logs: BTreeMap<Partition, Log>,
 }
 
 impl Broker {
     pub(super) fn new(me: NodeId, config: &Config) -> Self {
-        Self { me, config: config.clone(), logs: Map::new() }
+        Self { me, config: config.clone(), logs: BTreeMap::new() }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record]) {

@@ -2,8 +2,9 @@
 //! outcome.
 
 use super::{Config, Context, Msg, Partition, Record, Timer, View};
-use node::{Incarnation, Map, NodeId, Set};
+use node::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The coordinator's state for one transactional id.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -28,21 +29,21 @@ enum State {
     #[default]
     Empty,
     /// The newest epoch has an open transaction on these partitions.
-    Ongoing(Set<Partition>),
+    Ongoing(BTreeSet<Partition>),
     /// An earlier epoch's transaction is decided, and these partitions still need its marker.
-    Prepared { epoch: u32, commit: bool, partitions: Set<Partition> },
+    Prepared { epoch: u32, commit: bool, partitions: BTreeSet<Partition> },
 }
 
 /// Tracks the epoch and the transaction of each transactional id.
 #[derive(Debug)]
 pub struct Coordinator {
     config: Config,
-    txns: Map<u8, Txn>,
+    txns: BTreeMap<u8, Txn>,
 }
 
 impl Coordinator {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), txns: Map::new() }
+        Self { config: config.clone(), txns: BTreeMap::new() }
     }
 
     /// Replays the log and resumes writing the markers of decided transactions.
@@ -111,7 +112,7 @@ impl Coordinator {
         from: NodeId,
         id: u8,
         epoch: u32,
-        partitions: Set<Partition>,
+        partitions: BTreeSet<Partition>,
         cx: &mut Context,
     ) {
         let txn = self.txn(id);

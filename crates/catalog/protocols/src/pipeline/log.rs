@@ -1,16 +1,17 @@
 //! A partition's log and the state derived from it.
 
 use super::Entry;
-use node::{Map, NodeId};
+use node::NodeId;
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 /// A partition's log. Every field other than `entries` is derived from the entries.
 #[derive(Debug, Default)]
 pub struct Log {
     entries: Vec<Entry>,
     /// The last sequence number of each non-transactional producer.
-    last: Map<NodeId, u32>,
-    producers: Map<u8, Producer>,
+    last: BTreeMap<NodeId, u32>,
+    producers: BTreeMap<u8, Producer>,
     aborted: Vec<Aborted>,
 }
 

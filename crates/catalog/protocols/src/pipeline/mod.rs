@@ -67,8 +67,9 @@ pub use shared::*;
 
 use broker::Broker;
 use coordinator::{Coordinator, Txn};
-use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId, Set};
+use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use worker::Worker;
 
 /// A message between nodes.
@@ -81,7 +82,7 @@ pub enum Msg {
     /// To a worker: its epoch is stale. `epoch` is the newest that the sender knows.
     Fenced { epoch: u32 },
     /// Worker to coordinator: this epoch's transaction will write to these partitions.
-    AddPartitions { id: u8, epoch: u32, partitions: Set<Partition> },
+    AddPartitions { id: u8, epoch: u32, partitions: BTreeSet<Partition> },
     /// Coordinator to worker: the partitions are logged.
     Added { epoch: u32 },
     /// Worker to broker: append this entry.

@@ -161,7 +161,7 @@ fn a_transaction_ends_in_all_of_its_partitions_before_the_next_one_begins() {
     let ready = |epoch| (ANN, Msg::Ready { epoch, life: 1 });
     let init = Msg::InitProducerId { id: 0, after: 0, life: 1 };
     assert_eq!(sent(&coordinator.deliver(ANN, init)), [ready(1)]);
-    let add = |epoch| Msg::AddPartitions { id: 0, epoch, partitions: Set::from([INPUT, ODD]) };
+    let add = |epoch| Msg::AddPartitions { id: 0, epoch, partitions: BTreeSet::from([INPUT, ODD]) };
     let end = |epoch| Msg::EndTxn { id: 0, epoch, commit: true };
     assert_eq!(sent(&coordinator.deliver(ANN, add(1))), [(ANN, Msg::Added { epoch: 1 })]);
     let effects = coordinator.deliver(ANN, end(1));
@@ -181,7 +181,7 @@ fn a_transaction_ends_in_all_of_its_partitions_before_the_next_one_begins() {
 fn a_transaction_may_not_take_too_long() {
     let mut coordinator = coordinator();
     coordinator.deliver(ANN, Msg::InitProducerId { id: 0, after: 0, life: 1 });
-    let partitions = Set::from([ODD]);
+    let partitions = BTreeSet::from([ODD]);
     coordinator.deliver(ANN, Msg::AddPartitions { id: 0, epoch: 1, partitions });
     coordinator.restart();
     let marker = (BROKER, marker(1, false));

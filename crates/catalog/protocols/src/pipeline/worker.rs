@@ -3,7 +3,8 @@
 use super::{
     COORDINATOR, Config, Context, Entry, Msg, Offsets, Partition, Timer, Topic, View, transform,
 };
-use node::{Incarnation, Map, NodeId};
+use node::{Incarnation, NodeId};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The maximum number of times a delay is doubled.
@@ -186,7 +187,7 @@ impl Worker {
             writes.push((self.partition(Topic::Offsets), self.next));
         }
         let (id, epoch) = (self.id, self.epoch);
-        let mut sequences: Map<Partition, u32> = Map::new();
+        let mut sequences: BTreeMap<Partition, u32> = BTreeMap::new();
         let entries = writes.into_iter().map(|(partition, value)| {
             let next = sequences.entry(partition).or_default();
             let sequence = *next;

@@ -1,7 +1,8 @@
 //! The cache, which may evict anything at any time and loses everything in a crash.
 
 use super::{Config, Content, Context, Lease, Msg, Page, Task, Version, View};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The cached state of a page.
@@ -20,7 +21,7 @@ pub struct Cache {
     capacity: usize,
     lease: Duration,
     /// Each slot, with the sequence number of its last use.
-    slots: Map<Page, (Slot, u64)>,
+    slots: BTreeMap<Page, (Slot, u64)>,
     uses: u64,
     leases: u32,
 }
@@ -30,7 +31,7 @@ impl Cache {
         Self {
             capacity: usize::from(config.capacity.max(1)),
             lease: config.lease,
-            slots: Map::new(),
+            slots: BTreeMap::new(),
             uses: 0,
             leases: 0,
         }

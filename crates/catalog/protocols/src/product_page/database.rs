@@ -1,22 +1,23 @@
 //! The database, which stores versioned pages and sends invalidations to the caches.
 
 use super::{Config, Content, Context, Msg, Page, Record, Timer, Version, View};
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
+use std::collections::BTreeMap;
 
 /// Stores pages, finished requests and pending invalidations, all recovered from the log.
 #[derive(Debug)]
 pub struct Database {
     config: Config,
-    pages: Map<Page, Content>,
-    done: Map<RequestId, Version>,
+    pages: BTreeMap<Page, Content>,
+    done: BTreeMap<RequestId, Version>,
     /// For each page, the highest version whose invalidation the cache has acknowledged.
-    heard: Map<Page, Version>,
+    heard: BTreeMap<Page, Version>,
 }
 
 impl Database {
     pub(super) fn new(config: &Config) -> Self {
-        let (config, pages, done) = (config.clone(), Map::new(), Map::new());
-        Self { config, pages, done, heard: Map::new() }
+        let (config, pages, done) = (config.clone(), BTreeMap::new(), BTreeMap::new());
+        Self { config, pages, done, heard: BTreeMap::new() }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {

@@ -2,7 +2,8 @@
 //! that each client has seen.
 
 use super::{Config, Content, Context, Lease, Msg, Op, Page, Ret, Task, Timer, Version, View};
-use node::{Map, NodeId, RequestId, Set};
+use node::{NodeId, RequestId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,16 +22,16 @@ enum Phase {
 #[derive(Debug)]
 pub struct Front {
     config: Config,
-    tasks: Map<RequestId, (Op, Phase)>,
+    tasks: BTreeMap<RequestId, (Op, Phase)>,
     /// The highest version of each page that each client has seen in this incarnation.
-    seen: Map<(NodeId, Page), Version>,
+    seen: BTreeMap<(NodeId, Page), Version>,
     /// The (client, page) pairs that have been read from the database in this incarnation.
-    asked: Set<(NodeId, Page)>,
+    asked: BTreeSet<(NodeId, Page)>,
 }
 
 impl Front {
     pub(super) fn new(config: &Config) -> Self {
-        let (tasks, seen, asked) = (Map::new(), Map::new(), Set::new());
+        let (tasks, seen, asked) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
         Self { config: config.clone(), tasks, seen, asked }
     }
 

@@ -1,7 +1,8 @@
 //! Cached product pages: the types shared by their protocols, clients and checks.
 
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -117,11 +118,11 @@ pub struct Durable {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// Cache: the cached pages.
-    pub cached: Map<Page, Content>,
+    pub cached: BTreeMap<Page, Content>,
     /// Front end: the operations in progress.
     pub running: Vec<RequestId>,
     /// Database: for each page, the highest version whose invalidation has been acknowledged.
-    pub heard: Map<Page, Version>,
+    pub heard: BTreeMap<Page, Version>,
     /// Database: the pages whose newest invalidation is unacknowledged.
     pub unheard: Vec<Page>,
 }

@@ -1,8 +1,8 @@
 //! The broker, which stores all queues in one log.
 
 use super::{Config, Context, Letter, Msg, Queue, Receipt, Record, Stamp, Timer, View};
-use node::{Incarnation, Map, NodeId, Set};
-use std::collections::VecDeque;
+use node::{Incarnation, NodeId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// The maximum number of times a lease is doubled.
@@ -24,12 +24,12 @@ struct Entry {
 pub struct Broker {
     config: Config,
     /// The messages by position, in publication order.
-    entries: Map<u32, Entry>,
+    entries: BTreeMap<u32, Entry>,
     next: u32,
     /// The last incarnation and sequence number of each producer.
-    producers: Map<NodeId, (Incarnation, u32)>,
+    producers: BTreeMap<NodeId, (Incarnation, u32)>,
     /// The consumers waiting for a message from each queue, in arrival order.
-    waiting: Map<Queue, VecDeque<NodeId>>,
+    waiting: BTreeMap<Queue, VecDeque<NodeId>>,
     /// The number of messages acknowledged since the last compaction.
     acked: u32,
 }
@@ -38,10 +38,10 @@ impl Broker {
     pub(super) fn new(config: &Config) -> Self {
         Self {
             config: config.clone(),
-            entries: Map::new(),
+            entries: BTreeMap::new(),
             next: 0,
-            producers: Map::new(),
-            waiting: Map::new(),
+            producers: BTreeMap::new(),
+            waiting: BTreeMap::new(),
             acked: 0,
         }
     }
@@ -107,7 +107,7 @@ impl Broker {
 
     /// Leases deliverable messages to waiting consumers.
     fn deliver(&mut self, cx: &mut Context) {
-        let mut older = Set::new();
+        let mut older = BTreeSet::new();
         for (at, entry) in &mut self.entries {
             let in_order = entry.letter.account().is_none_or(|account| older.insert(account));
             if entry.lease.is_some() {

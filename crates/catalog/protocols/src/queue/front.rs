@@ -3,7 +3,8 @@
 
 use super::producer::Producer;
 use super::{Config, Context, Letter, Msg, Op, Queue, Receipt, Ret, Stamp, Timer, View};
-use node::{Map, RequestId};
+use node::RequestId;
+use std::collections::BTreeMap;
 
 /// Publishes client requests and relays their replies.
 #[derive(Debug)]
@@ -11,13 +12,13 @@ pub struct Front {
     config: Config,
     pub(super) producer: Producer,
     /// The client requests not yet answered.
-    asked: Map<RequestId, Op>,
+    asked: BTreeMap<RequestId, Op>,
 }
 
 impl Front {
     pub(super) fn new(config: &Config) -> Self {
         let (config, producer) = (config.clone(), Producer::new(config));
-        Self { config, producer, asked: Map::new() }
+        Self { config, producer, asked: BTreeMap::new() }
     }
 
     pub(super) fn on_request(&mut self, id: RequestId, op: Op, cx: &mut Context) {

@@ -2,7 +2,8 @@
 //! confirms it.
 
 use super::{Config, Context, Letter, Msg, Stamp, Timer};
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The publisher used by front ends and the store's relay. Each incarnation is a new epoch.
@@ -11,12 +12,17 @@ pub struct Producer {
     broker: NodeId,
     resend: Duration,
     published: u32,
-    unanswered: Map<Stamp, Letter>,
+    unanswered: BTreeMap<Stamp, Letter>,
 }
 
 impl Producer {
     pub(super) fn new(config: &Config) -> Self {
-        Self { broker: config.broker, resend: config.resend, published: 0, unanswered: Map::new() }
+        Self {
+            broker: config.broker,
+            resend: config.resend,
+            published: 0,
+            unanswered: BTreeMap::new(),
+        }
     }
 
     pub(super) fn publish(&mut self, letter: Letter, cx: &mut Context) {

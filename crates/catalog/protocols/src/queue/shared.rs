@@ -1,7 +1,8 @@
 //! Queues: the types shared by their protocols, clients and checks.
 
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -94,7 +95,7 @@ pub struct Durable {
     /// Broker: the queued jobs, oldest first.
     pub queued: Vec<(RequestId, Job)>,
     /// Store: each account's statement, in the order of its lines.
-    pub done: Map<u16, Vec<(RequestId, u32)>>,
+    pub done: BTreeMap<u16, Vec<(RequestId, u32)>>,
     /// Store: the dead letters.
     pub dead: Vec<RequestId>,
 }

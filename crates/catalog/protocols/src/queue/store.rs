@@ -3,8 +3,8 @@
 
 use super::producer::Producer;
 use super::{Config, Context, Job, Letter, Record, Ret, Stamp, Timer, View};
-use node::{Map, RequestId, Set};
-use std::collections::VecDeque;
+use node::RequestId;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// The inbox row of a job that is done or dead-lettered.
@@ -14,12 +14,12 @@ struct Row {
     since: Duration,
     /// The stamps for which a reply has already been put in the outbox. A job that is published
     /// again has a new stamp, and gets another reply.
-    replied: Set<Stamp>,
+    replied: BTreeSet<Stamp>,
 }
 
 impl Row {
     fn new(ret: Ret, since: Duration) -> Self {
-        Self { ret, since, replied: Set::new() }
+        Self { ret, since, replied: BTreeSet::new() }
     }
 }
 
@@ -30,25 +30,25 @@ type Kept = (RequestId, Job, Ret);
 #[derive(Debug)]
 pub struct Store {
     config: Config,
-    inbox: Map<RequestId, Row>,
+    inbox: BTreeMap<RequestId, Row>,
     /// The replies to publish, in commit order.
     outbox: VecDeque<(RequestId, Stamp, Ret)>,
     pub(super) relay: Producer,
     /// All finished jobs, including dead letters, in commit order.
     kept: Vec<Kept>,
     /// The number of lines in each account's statement.
-    lines: Map<u16, u32>,
+    lines: BTreeMap<u16, u32>,
 }
 
 impl Store {
     pub(super) fn new(config: &Config) -> Self {
         Self {
             config: config.clone(),
-            inbox: Map::new(),
+            inbox: BTreeMap::new(),
             outbox: VecDeque::new(),
             relay: Producer::new(config),
             kept: Vec::new(),
-            lines: Map::new(),
+            lines: BTreeMap::new(),
         }
     }
 

@@ -1,7 +1,8 @@
 //! The worker, which consumes and runs jobs. It has no durable state.
 
 use super::{Config, Context, Job, Letter, Msg, Queue, Receipt, Stamp, Timer, View};
-use node::{Map, RequestId};
+use node::RequestId;
+use std::collections::BTreeMap;
 
 /// A job in progress.
 #[derive(Clone, Copy, Debug)]
@@ -17,12 +18,12 @@ struct Task {
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
-    tasks: Map<Receipt, Task>,
+    tasks: BTreeMap<Receipt, Task>,
 }
 
 impl Worker {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), tasks: Map::new() }
+        Self { config: config.clone(), tasks: BTreeMap::new() }
     }
 
     /// Asks the broker for a job if this worker is idle, and sets the poll timer to ask again.

@@ -138,8 +138,8 @@ impl<M: Machine> Raft<M> {
         cx.cancel_timer(Timer::Election);
         self.role = Role::Leader(Leader {
             no_op: self.log.last().index + 1,
-            peers: Map::new(),
-            waiting: Map::new(),
+            peers: BTreeMap::new(),
+            waiting: BTreeMap::new(),
             round: 0,
             reads: Vec::new(),
         });

@@ -80,10 +80,11 @@ use super::replicated::{
     Config, Durable, Fact, Index, Machine, Members, Op, Payload, Position, Ret, Term, View,
 };
 use log::{Entry, Log};
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use reads::Read;
 use serde::{Deserialize, Serialize};
 use state::{Snapshot, State};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A message between servers.
@@ -209,9 +210,9 @@ enum Role<C> {
 struct Leader<C> {
     /// The index of the no-op that began this term.
     no_op: Index,
-    peers: Map<NodeId, Peer>,
+    peers: BTreeMap<NodeId, Peer>,
     /// The client request waiting for each entry.
-    waiting: Map<Index, RequestId>,
+    waiting: BTreeMap<Index, RequestId>,
     /// The leader's current ReadIndex round.
     round: u64,
     reads: Vec<Read<C>>,

@@ -8,7 +8,7 @@ use super::*;
 pub struct State<M: Machine> {
     pub machine: M,
     /// The last request of each client, and its answer.
-    pub sessions: Map<NodeId, Session<M::Answer>>,
+    pub sessions: BTreeMap<NodeId, Session<M::Answer>>,
 }
 
 /// A client's last request and its response.
@@ -31,7 +31,7 @@ pub struct Snapshot<M: Machine> {
 
 impl<M: Machine> Default for State<M> {
     fn default() -> Self {
-        Self { machine: M::default(), sessions: Map::new() }
+        Self { machine: M::default(), sessions: BTreeMap::new() }
     }
 }
 

@@ -37,8 +37,8 @@ struct Attempt {
 struct Round {
     nth: u32,
     began: Duration,
-    yes: Set<NodeId>,
-    no: Set<NodeId>,
+    yes: BTreeSet<NodeId>,
+    no: BTreeSet<NodeId>,
     /// The round's history step, until it is decided.
     step: Option<StepId>,
 }
@@ -60,7 +60,7 @@ fn validity(config: &Config) -> Duration {
 impl Round {
     fn new(nth: u32, op: Op, cx: &mut Context) -> Self {
         let (began, step) = (cx.now(), Some(cx.invoke(op)));
-        Self { nth, began, yes: Set::new(), no: Set::new(), step }
+        Self { nth, began, yes: BTreeSet::new(), no: BTreeSet::new(), step }
     }
 }
 

@@ -71,9 +71,10 @@ mod tests;
 pub use shared::*;
 
 use holder::Holder;
-use node::{Cx, Map, Node, NodeId, Observe, RequestId, Set, Step, StepId};
+use node::{Cx, Node, NodeId, Observe, RequestId, Step, StepId};
 use serde::{Deserialize, Serialize};
 use server::LockServer;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use store::Store;
 

@@ -9,12 +9,12 @@ pub struct LockServer {
     /// When the server starts answering again after a restart, on the monotonic clock.
     silent_until: Duration,
     /// Each key's token and expiry time, on the wall clock.
-    keys: Map<Object, (Token, Duration)>,
+    keys: BTreeMap<Object, (Token, Duration)>,
 }
 
 impl LockServer {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), silent_until: Duration::ZERO, keys: Map::new() }
+        Self { config: config.clone(), silent_until: Duration::ZERO, keys: BTreeMap::new() }
     }
 
     pub(super) fn view(&self) -> View {

@@ -14,8 +14,9 @@
 //! starts nor lengthens a hold. So the hold of a paused or crashed holder ends at `until`.
 
 pub use crate::lease_lock::Object;
-use node::{Incarnation, Map, NodeId, RequestId};
+use node::{Incarnation, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -138,7 +139,7 @@ pub struct Applied {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// Each object's writes, in the order in which they were applied.
-    pub objects: Map<Object, Vec<Applied>>,
+    pub objects: BTreeMap<Object, Vec<Applied>>,
 }
 
 /// A key stored on a lock server.

@@ -5,8 +5,8 @@ use super::*;
 /// Stores the objects, and the value that each request wrote.
 #[derive(Default, Debug)]
 pub struct Store {
-    values: Map<Object, u64>,
-    done: Map<(Object, RequestId), u64>,
+    values: BTreeMap<Object, u64>,
+    done: BTreeMap<(Object, RequestId), u64>,
 }
 
 impl Store {

@@ -47,8 +47,9 @@ pub mod shared;
 
 pub use shared::*;
 
-use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// A message between nodes.
@@ -162,7 +163,7 @@ pub struct QuorumRegister {
     /// The number of rounds begun in this incarnation.
     rounds: u32,
     /// The running operations, by client. A newer request replaces the older one.
-    running: Map<NodeId, Running>,
+    running: BTreeMap<NodeId, Running>,
 }
 
 impl Node for QuorumRegister {
@@ -179,7 +180,7 @@ impl Node for QuorumRegister {
             durable: Durable::default(),
             appended: 0,
             rounds: 0,
-            running: Map::new(),
+            running: BTreeMap::new(),
         }
     }
 

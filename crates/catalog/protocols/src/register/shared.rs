@@ -1,7 +1,8 @@
 //! Quorum registers: the types shared by their protocols, clients and checks.
 
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -96,9 +97,9 @@ pub struct Recorded {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// Replica: the cell of each key that has been stored here.
-    pub cells: Map<u8, Cell>,
+    pub cells: BTreeMap<u8, Cell>,
     /// Front end: the last recorded write of each client.
-    pub recorded: Map<NodeId, Recorded>,
+    pub recorded: BTreeMap<NodeId, Recorded>,
 }
 
 impl Durable {

@@ -3,15 +3,15 @@
 
 use super::Machine;
 use crate::commit::{Outcome, TxId};
-use node::Map;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A register's initial value. Workloads write unique values greater than this.
 pub const INITIAL: u32 = 0;
 
 /// A map from keys to registers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub struct Registers(Map<u8, u32>);
+pub struct Registers(BTreeMap<u8, u32>);
 
 /// A command to a register.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -62,7 +62,7 @@ impl Machine for Registers {
 /// A table of locks by id. A grant never expires, so it lasts until its owner, or an operator
 /// acting for the owner, releases it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub struct Locks(Map<u8, Lock>);
+pub struct Locks(BTreeMap<u8, Lock>);
 
 /// A lock.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -142,7 +142,7 @@ impl Machine for Locks {
 
 /// A log of commit decisions. The first decision on a transaction wins.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub struct DecisionLog(Map<TxId, Outcome>);
+pub struct DecisionLog(BTreeMap<TxId, Outcome>);
 
 /// A command to the decision log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

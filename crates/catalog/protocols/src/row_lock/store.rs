@@ -1,8 +1,8 @@
 //! The store, which holds the rows, the connections and each row's lock queue.
 
 use super::{Answer, Attempt, Conn, Context, Item, Msg, Record, Ret, Row, Statement, Timer, View};
-use node::{Map, NodeId, RequestId};
-use std::collections::VecDeque;
+use node::{NodeId, RequestId};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// The store's state for one connection.
@@ -23,11 +23,11 @@ struct Connection {
 /// Stores the rows, their locks and the results of finished operations.
 #[derive(Debug, Default)]
 pub struct Store {
-    rows: Map<Item, Row>,
-    done: Map<RequestId, Ret>,
-    connections: Map<Conn, Connection>,
+    rows: BTreeMap<Item, Row>,
+    done: BTreeMap<RequestId, Ret>,
+    connections: BTreeMap<Conn, Connection>,
     /// Each row's lock queue. The first connection holds the lock.
-    lines: Map<Item, VecDeque<Conn>>,
+    lines: BTreeMap<Item, VecDeque<Conn>>,
     /// The number of connections opened in this incarnation.
     opened: u32,
 }

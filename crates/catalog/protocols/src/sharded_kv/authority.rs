@@ -1,20 +1,21 @@
 //! The authority, which assigns each range an owner and an epoch.
 
 use super::{Config, Context, Msg, Owner, Range, Record, Ret, Timer, View, first_owners};
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
+use std::collections::BTreeMap;
 
 /// Assigns ranges to servers, with a new epoch for every move.
 #[derive(Debug)]
 pub struct Authority {
     config: Config,
-    owners: Map<Range, Owner>,
+    owners: BTreeMap<Range, Owner>,
     /// The previous owner of each range whose move is not yet confirmed.
-    open: Map<Range, NodeId>,
+    open: BTreeMap<Range, NodeId>,
 }
 
 impl Authority {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), owners: first_owners(config), open: Map::new() }
+        Self { config: config.clone(), owners: first_owners(config), open: BTreeMap::new() }
     }
 
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {

@@ -59,10 +59,11 @@ mod tests;
 pub use shared::*;
 
 use authority::Authority;
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Node, NodeId, Observe, RequestId};
 use router::Router;
 use serde::{Deserialize, Serialize};
 use server::Server;
+use std::collections::BTreeMap;
 
 /// A range's owner, and the epoch in which it became the owner.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -75,9 +76,9 @@ pub struct Owner {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Shard {
     /// The value of every key that has been written.
-    pub(crate) cells: Map<u8, u32>,
+    pub(crate) cells: BTreeMap<u8, u32>,
     /// The call number of each client's last write, used to recognize duplicates.
-    pub(crate) last: Map<NodeId, u32>,
+    pub(crate) last: BTreeMap<NodeId, u32>,
 }
 
 impl Shard {
@@ -149,7 +150,7 @@ pub enum Shards {
 type Context = Cx<Shards>;
 
 /// Returns each range's owner in the first epoch.
-fn first_owners(config: &Config) -> Map<Range, Owner> {
+fn first_owners(config: &Config) -> BTreeMap<Range, Owner> {
     config.ranges().map(|(range, node)| (range, Owner { epoch: 1, node })).collect()
 }
 

@@ -1,21 +1,22 @@
 //! The router, which forwards client requests using a map of range owners that may be stale.
 
 use super::{Config, Context, Msg, Op, Owner, Range, Ret, Timer, View, first_owners};
-use node::{Map, RequestId};
+use node::RequestId;
+use std::collections::BTreeMap;
 
 /// Forwards client requests to the owner in its map.
 #[derive(Debug)]
 pub struct Router {
     config: Config,
     /// The newest known owner of each range. A restart resets it.
-    map: Map<Range, Owner>,
+    map: BTreeMap<Range, Owner>,
     /// The unanswered requests.
-    running: Map<RequestId, Op>,
+    running: BTreeMap<RequestId, Op>,
 }
 
 impl Router {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), map: first_owners(config), running: Map::new() }
+        Self { config: config.clone(), map: first_owners(config), running: BTreeMap::new() }
     }
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {

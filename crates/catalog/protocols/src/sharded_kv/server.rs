@@ -3,8 +3,9 @@
 use super::{
     Config, Context, Msg, Op, Owner, Range, Record, Ret, Shard, Timer, View, first_owners,
 };
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 /// Serves the ranges that it owns.
 #[derive(Debug)]
@@ -13,9 +14,9 @@ pub struct Server {
     config: Config,
     /// The newest known owner of each range. This server appears as a range's owner only while it
     /// serves that range.
-    owners: Map<Range, Owner>,
+    owners: BTreeMap<Range, Owner>,
     /// The data of the ranges being served or handed over.
-    shards: Map<Range, Shard>,
+    shards: BTreeMap<Range, Shard>,
 }
 
 impl Server {

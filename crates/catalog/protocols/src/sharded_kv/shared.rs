@@ -1,7 +1,8 @@
 //! The sharded key-value store: the types shared by its protocols, clients and checks.
 
-use node::{Map, NodeId, RequestId};
+use node::{NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A key's initial value. Workloads write unique values greater than this.
@@ -102,7 +103,7 @@ pub enum Step {
     Took {
         range: Range,
         /// The values of its keys that have been written.
-        cells: Map<u8, u32>,
+        cells: BTreeMap<u8, u32>,
     },
 }
 
@@ -110,7 +111,7 @@ pub enum Step {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// Each range's owner, as far as this node knows. A server serves the ranges mapped to itself.
-    pub owners: Map<Range, NodeId>,
+    pub owners: BTreeMap<Range, NodeId>,
     /// Router: the unanswered requests.
     pub running: Vec<RequestId>,
     /// Server or authority: the ranges in transit.

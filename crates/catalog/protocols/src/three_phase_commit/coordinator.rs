@@ -1,7 +1,7 @@
 //! The coordinator of three-phase commit.
 
 use super::*;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Drives each transaction to its outcome. If it crashes, the participants decide without it.
@@ -10,7 +10,7 @@ pub struct Coordinator {
     /// The round-trip bound, 2Δ.
     round_trip: Duration,
     next: u32,
-    txs: Map<TxId, Transaction>,
+    txs: BTreeMap<TxId, Transaction>,
 }
 
 struct Transaction {
@@ -23,12 +23,12 @@ enum Phase {
     /// CanCommit has been sent. `votes` holds the values read by each participant that voted Yes.
     Voting {
         op: Op,
-        votes: Map<NodeId, Vec<i64>>,
+        votes: BTreeMap<NodeId, Vec<i64>>,
     },
     /// PreCommit has been sent.
     PreCommitted {
         values: Vec<Reading>,
-        acks: Set<NodeId>,
+        acks: BTreeSet<NodeId>,
     },
     /// Restarted in the pre-committed state. The participants may have decided in the meantime.
     Recovering,
@@ -42,7 +42,7 @@ impl Coordinator {
             participants: participants.to_vec(),
             round_trip: config.vote_timeout,
             next: 0,
-            txs: Map::new(),
+            txs: BTreeMap::new(),
         }
     }
 
@@ -90,7 +90,7 @@ impl Coordinator {
             cx.send(to, Msg::CanCommit { tx, request, work, parts });
         }
         cx.set_timer(self.round_trip, tx);
-        let phase = Phase::Voting { op: op.clone(), votes: Map::new() };
+        let phase = Phase::Voting { op: op.clone(), votes: BTreeMap::new() };
         self.txs.insert(tx, Transaction { request, parts, phase });
     }
 
@@ -160,14 +160,14 @@ impl Coordinator {
         if votes.len() < transaction.parts.len() {
             return;
         }
-        let mut seen: Map<NodeId, _> =
+        let mut seen: BTreeMap<NodeId, _> =
             votes.iter().map(|(from, values)| (*from, values.iter())).collect();
         let reads = op.items.iter().filter(|item| item.action == Action::Read);
         let values = reads.filter_map(|item| {
             let balance = *seen.get_mut(&self.participants[usize::from(item.at)])?.next()?;
             Some(Reading { at: item.at, key: item.key, balance })
         });
-        let (values, acks) = (values.collect(), Set::new());
+        let (values, acks) = (values.collect(), BTreeSet::new());
         let (request, parts) = (transaction.request, transaction.parts.clone());
         cx.force(Record::PreCommit { tx, request, parts });
         transaction.parts.iter().for_each(|to| cx.send(*to, Msg::PreCommit { tx }));

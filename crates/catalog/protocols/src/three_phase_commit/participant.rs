@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::commit::execute;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Stores balances, executes work and votes.
@@ -10,9 +10,9 @@ pub struct Participant {
     me: NodeId,
     /// The delay bound, Δ.
     bound: Duration,
-    balances: Map<Key, i64>,
-    locks: Map<Key, TxId>,
-    txs: Map<TxId, Transaction>,
+    balances: BTreeMap<Key, i64>,
+    locks: BTreeMap<Key, TxId>,
+    txs: BTreeMap<TxId, Transaction>,
 }
 
 enum Transaction {
@@ -36,7 +36,7 @@ enum Part {
     /// Waits for the coordinator or an elected survivor.
     Follows,
     /// Has asked the other participants for their states, and is collecting the answers.
-    Asks(Set<State>),
+    Asks(BTreeSet<State>),
     /// Has sent PreCommit to the others, and will commit.
     Commits,
     /// Has restarted, so it only asks for the outcome.
@@ -49,8 +49,8 @@ impl Participant {
             me,
             bound: config.vote_timeout / 2,
             balances: balances.iter().copied().collect(),
-            locks: Map::new(),
-            txs: Map::new(),
+            locks: BTreeMap::new(),
+            txs: BTreeMap::new(),
         }
     }
 
@@ -202,7 +202,7 @@ impl Participant {
     fn ask(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) else { return };
         open.round += 1;
-        open.part = Part::Asks(Set::new());
+        open.part = Part::Asks(BTreeSet::new());
         let round = open.round;
         self.tell(tx, &Msg::AskState { tx, round }, cx);
         cx.set_timer(self.bound * 3, tx);

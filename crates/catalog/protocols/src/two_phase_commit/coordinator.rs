@@ -4,7 +4,7 @@
 mod presumed_commit;
 
 use super::*;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Runs transactions and decides their outcomes.
@@ -15,7 +15,7 @@ pub struct Coordinator {
     presume: Presume,
     compact_after: u32,
     next: u32,
-    txs: Map<TxId, Transaction>,
+    txs: BTreeMap<TxId, Transaction>,
     /// Ended transactions that are still in the log.
     spent: u32,
 }
@@ -27,15 +27,15 @@ struct Transaction {
 
 enum Phase {
     /// The execution round.
-    Working { op: Op, parts: Vec<NodeId>, done: Map<NodeId, (Incarnation, Vec<i64>)> },
+    Working { op: Op, parts: Vec<NodeId>, done: BTreeMap<NodeId, (Incarnation, Vec<i64>)> },
     /// Prepare has been sent. Votes are keyed by participant so that duplicates count once.
-    Voting { parts: Vec<NodeId>, values: Vec<Reading>, votes: Map<NodeId, Vote> },
+    Voting { parts: Vec<NodeId>, values: Vec<Reading>, votes: BTreeMap<NodeId, Vote> },
     /// The commit is logged, and some writers have not acknowledged it.
-    Committed { writers: Vec<NodeId>, unacked: Set<NodeId> },
+    Committed { writers: Vec<NodeId>, unacked: BTreeSet<NodeId> },
     /// The abort is final but not logged; after a restart it is presumed.
     Aborted,
     /// Presumed commit: the abort is logged, and some participants have not acknowledged it.
-    Aborting { parts: Vec<NodeId>, unacked: Set<NodeId> },
+    Aborting { parts: Vec<NodeId>, unacked: BTreeSet<NodeId> },
 }
 
 impl Coordinator {
@@ -47,7 +47,7 @@ impl Coordinator {
             presume: config.presume,
             compact_after: config.compact_after,
             next: 0,
-            txs: Map::new(),
+            txs: BTreeMap::new(),
             spent: 0,
         }
     }
@@ -109,7 +109,7 @@ impl Coordinator {
             cx.send(to, Msg::Work { tx, request, work: op.work_at(at), low_water });
         }
         cx.set_timer(self.vote_timeout, Timer::Vote(tx));
-        let phase = Phase::Working { op, parts, done: Map::new() };
+        let phase = Phase::Working { op, parts, done: BTreeMap::new() };
         self.txs.insert(tx, Transaction { request, phase });
     }
 
@@ -223,7 +223,7 @@ impl Coordinator {
             cx.send(to, Msg::Prepare { tx, writers: writers.clone(), incarnation: *incarnation });
         }
 
-        let mut seen: Map<NodeId, _> =
+        let mut seen: BTreeMap<NodeId, _> =
             done.iter().map(|(from, (_, values))| (*from, values.iter())).collect();
         let reads = op.items.iter().filter(|item| item.action == Action::Read);
         let values = reads.filter_map(|item| {
@@ -232,7 +232,7 @@ impl Coordinator {
         });
         let values = values.collect();
         let parts = parts.clone();
-        transaction.phase = Phase::Voting { parts, values, votes: Map::new() };
+        transaction.phase = Phase::Voting { parts, values, votes: BTreeMap::new() };
     }
 
     /// Forces COMMIT, which is the decision point.
@@ -374,7 +374,7 @@ impl Coordinator {
 }
 
 /// Returns the participants that did not vote ReadOnly.
-fn not_read_only(parts: &[NodeId], votes: &Map<NodeId, Vote>) -> Vec<NodeId> {
+fn not_read_only(parts: &[NodeId], votes: &BTreeMap<NodeId, Vote>) -> Vec<NodeId> {
     let waits = |part: &&NodeId| votes.get(*part) != Some(&Vote::ReadOnly);
     parts.iter().filter(waits).copied().collect()
 }

@@ -5,7 +5,7 @@ mod presumed_commit;
 mod wound_wait;
 
 use super::*;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use wound_wait::Queue;
 
@@ -20,13 +20,13 @@ pub struct Participant {
     locking: Locking,
     /// The work waiting for locks under wound-wait.
     queue: Queue,
-    balances: Map<Key, i64>,
-    locks: Map<Key, TxId>,
+    balances: BTreeMap<Key, i64>,
+    locks: BTreeMap<Key, TxId>,
     /// The operations already applied to the balances.
-    applied: Set<RequestId>,
-    txs: Map<TxId, State>,
+    applied: BTreeSet<RequestId>,
+    txs: BTreeMap<TxId, State>,
     /// For each coordinator, the id below which all transactions have finished.
-    low_water: Map<NodeId, TxId>,
+    low_water: BTreeMap<NodeId, TxId>,
     /// The number of logged outcomes that compaction could discard.
     spent: u32,
 }
@@ -35,7 +35,7 @@ enum State {
     /// The work is executed and holds its locks, but nothing is logged.
     Working {
         request: RequestId,
-        writes: Map<Key, i64>,
+        writes: BTreeMap<Key, i64>,
         veto: bool,
     },
     /// Voted Yes: in doubt.
@@ -69,10 +69,10 @@ impl Participant {
             locking: config.locking,
             queue: Queue::default(),
             balances: balances.iter().copied().collect(),
-            locks: Map::new(),
-            applied: Set::new(),
-            txs: Map::new(),
-            low_water: Map::new(),
+            locks: BTreeMap::new(),
+            applied: BTreeSet::new(),
+            txs: BTreeMap::new(),
+            low_water: BTreeMap::new(),
             spent: 0,
         }
     }
@@ -198,8 +198,8 @@ impl Participant {
 
     /// Returns the new balances and the values read, or `None` if a key is locked or a balance
     /// would become negative.
-    fn execute(&self, work: &[(Key, Action)]) -> Option<(Map<Key, i64>, Vec<i64>)> {
-        let (mut writes, mut values) = (Map::new(), Vec::new());
+    fn execute(&self, work: &[(Key, Action)]) -> Option<(BTreeMap<Key, i64>, Vec<i64>)> {
+        let (mut writes, mut values) = (BTreeMap::new(), Vec::new());
         for (key, action) in work {
             if self.locks.contains_key(key) {
                 return None;

@@ -1,14 +1,15 @@
 //! The store, which holds the keys and values, and tracks the keys that each connection watches.
 
 use super::{Attempt, Command, Conn, Context, Key, Msg, Record, Reply, Value};
-use node::{Map, NodeId, Set};
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The store's state for one connection.
 #[derive(Debug, Default)]
 struct Connection {
     /// The number of the next pipeline expected.
     next: u32,
-    watched: Set<Key>,
+    watched: BTreeSet<Key>,
     /// Whether a watched key has been written.
     spoiled: bool,
     /// The writes queued for EXEC.
@@ -18,8 +19,8 @@ struct Connection {
 /// Stores the keys and runs commands on connections.
 #[derive(Debug, Default)]
 pub struct Store {
-    values: Map<Key, Value>,
-    connections: Map<Conn, Connection>,
+    values: BTreeMap<Key, Value>,
+    connections: BTreeMap<Conn, Connection>,
     /// The number of connections opened in this incarnation.
     opened: u32,
 }

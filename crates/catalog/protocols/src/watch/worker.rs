@@ -3,7 +3,8 @@
 use super::{Attempt, Command, Conn, Context, Key, Msg, Reply, Timer, Value};
 use super::{Config, Op, Ret, Row, View};
 use crate::backoff::{doubled, jittered};
-use node::{Map, RequestId};
+use node::RequestId;
+use std::collections::BTreeMap;
 
 /// The state of an operation.
 #[derive(Clone, Copy, Debug)]
@@ -37,14 +38,14 @@ struct Task {
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
-    tasks: Map<RequestId, Task>,
+    tasks: BTreeMap<RequestId, Task>,
     /// The number of attempts made in this incarnation.
     attempts: u32,
 }
 
 impl Worker {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), tasks: Map::new(), attempts: 0 }
+        Self { config: config.clone(), tasks: BTreeMap::new(), attempts: 0 }
     }
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {

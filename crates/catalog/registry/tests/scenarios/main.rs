@@ -60,7 +60,8 @@ use explorer::{
     AnyScenario, Budget, CaseFor, CaseOptions, Outcome, Progress, Record, Report, Scenario,
     judge_recorded,
 };
-use node::{Map, NodeId, Set};
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::case::{CASE_VERSION, Case, Clients, Settings};
 use world::{Call, EventKind, FaultKind, Faults, Network, Seed, TraceEvent};
@@ -210,7 +211,7 @@ fn reboots_do_no_harm() {
 #[test]
 fn names_are_unique_and_every_planted_bug_is_registered() {
     let all = registry::all();
-    let names: Set<String> = all.iter().map(|scenario| scenario.name()).collect();
+    let names: BTreeSet<String> = all.iter().map(|scenario| scenario.name()).collect();
     assert_eq!(names.len(), all.len());
     for bug in &mutants::ALL {
         let home = all.iter().find(|scenario| scenario.name() == bug.scenario);
@@ -267,15 +268,15 @@ fn effects<'a>(
 }
 
 /// Counts the sends and log writes among `events`, by kind and variant.
-fn paid<'a>(events: impl Iterator<Item = &'a TraceEvent>) -> Map<String, usize> {
-    let mut paid = Map::new();
+fn paid<'a>(events: impl Iterator<Item = &'a TraceEvent>) -> BTreeMap<String, usize> {
+    let mut paid = BTreeMap::new();
     for (_, what, name) in effects(events) {
         *paid.entry(format!("{what} {name}")).or_default() += 1;
     }
     paid
 }
 
-fn costs(costs: &[(&str, usize)]) -> Map<String, usize> {
+fn costs(costs: &[(&str, usize)]) -> BTreeMap<String, usize> {
     costs.iter().map(|(what, times)| ((*what).to_owned(), *times)).collect()
 }
 

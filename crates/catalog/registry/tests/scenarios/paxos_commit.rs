@@ -3,10 +3,11 @@
 use crate::commit::{forces, sends, votes};
 use crate::{calls, copies_do_no_harm, detects, holds, jittery_case, ms, run_ok};
 use explorer::judge;
-use node::{NodeId, Set};
+use node::NodeId;
 use protocols::commit::{Action, Config, Key, Op, Role};
 use scenarios::bank;
 use scenarios::paxos_commit::paxos_commit;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use world::case::Case;
 use world::fault::EffectPattern;
@@ -109,7 +110,7 @@ fn nobody_waits_for_the_coordinator_and_another_one_wherever_they_are_lost() {
         let place = Place::Effect { edge: Edge::Before, node, effect, origin: None, nth };
         (place, Kind::Retire { node })
     };
-    let mut marks = Set::new();
+    let mut marks = BTreeSet::new();
     let most = 10;
     for other in 1..all_yes.nodes.len() as u16 {
         for (first, second) in (1..=most).flat_map(|a| (1..=most).map(move |b| (a, b))) {

@@ -3,9 +3,10 @@
 use crate::{
     breaks, calls, costs, finds, holds_with_few, jittery_case, ms, paid as cost_of, run_ok,
 };
-use node::{Map, NodeId};
+use node::NodeId;
 use protocols::queue::{Config, Job, Op, Role};
 use scenarios::queue::{acknowledge_first, pop_then_process, queue};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::Origin;
 use world::case::Case;
@@ -40,7 +41,7 @@ fn calm(waits: &[bool]) -> Case<Op, Config> {
 
 /// Counts the sends and log writes caused by `call`. The count includes one `Take`: not the one
 /// that fetched this call's message, but the one sent with the `Ack` to fetch the next message.
-fn paid(waits: &[bool], call: u32) -> Map<String, usize> {
+fn paid(waits: &[bool], call: u32) -> BTreeMap<String, usize> {
     let (_, record) = run_ok(&queue(), &calm(waits));
     cost_of(record.events.iter().filter(|event| event.origin == Some(Origin::Call(call))))
 }

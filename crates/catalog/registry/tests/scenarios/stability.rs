@@ -4,17 +4,17 @@
 
 use explorer::{CaseFor, CaseOptions, Scenario, case_of_seed, seed_of};
 use history::Outcome;
-use node::Map;
 use protocols::QuorumRegister;
 use scenarios::built_in::BuiltIn;
 use scenarios::register::QuorumRegisters;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::{Address, ClusterView, Origin, Place, World};
 
 type Register = BuiltIn<QuorumRegister, QuorumRegisters>;
 
 /// Returns each call's outcome by id. Values are ignored, as they may depend on the removed call.
-fn outcomes<S: Scenario>(case: &CaseFor<S>) -> Map<u32, &'static str> {
+fn outcomes<S: Scenario>(case: &CaseFor<S>) -> BTreeMap<u32, &'static str> {
     let mut world = World::<S::Node>::new(case);
     world.run();
     let operations = world.history().operations().into_iter();

@@ -5,11 +5,12 @@ use crate::{breaks, calls, campaign, holds, jittery_case, ms, run_ok, signatures
 use explorer::Effort;
 use explorer::any::{CaseSource, Commands as _};
 use explorer::{CaseOptions, Scenario, judge};
-use node::{Map, NodeId, Set};
+use node::NodeId;
 use protocols::commit::{Action, Config, Key, Op, Role};
 use scenarios::three_phase_commit::{
     asynchronous, is_synchronous, three_phase_commit, version_a, version_b, version_c,
 };
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::case::Case;
 use world::fault::EffectPattern;
@@ -73,13 +74,13 @@ fn it_holds_in_synchrony() {
 /// Runs a three-participant commit with faults at two nodes. Tries every pair of nodes, and every
 /// choice of the effect at which each fault fires. Returns the count of each verdict, and the
 /// coverage marks reached.
-fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<String>) {
+fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (BTreeMap<String, u32>, BTreeSet<String>) {
     let all_yes = calm(&[Action::Add(1); 3]);
     let strike = |node: u16, nth| {
         let (node, effect) = (NodeId(node), EffectPattern::default());
         (Place::Effect { edge: Edge::Before, node, effect, origin: None, nth }, kind(node))
     };
-    let (mut ends, mut marks) = (Map::new(), Set::new());
+    let (mut ends, mut marks) = (BTreeMap::new(), BTreeSet::new());
     // 24 covers every effect: the coordinator has about 20, and a participant that runs the
     // termination protocol has a few more.
     let (nodes, most) = (0..4, 24);

@@ -3,8 +3,9 @@
 
 use crate::violated;
 use checkers::Judged;
-use node::{Map, NodeId};
+use node::NodeId;
 use protocols::lease_lock::{Lease, View, Waiter};
+use std::collections::BTreeMap;
 
 /// The waiting requests, and the owners that have been granted the lock ahead of each.
 ///
@@ -12,7 +13,7 @@ use protocols::lease_lock::{Lease, View, Waiter};
 /// the back. Checking only when the log changes is enough: every grant and restart changes it.
 #[derive(Default)]
 pub(super) struct Line {
-    passed: Map<Waiter, Vec<NodeId>>,
+    passed: BTreeMap<Waiter, Vec<NodeId>>,
     leases: Vec<Lease>,
 }
 

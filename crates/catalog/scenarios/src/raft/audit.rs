@@ -7,8 +7,9 @@
 
 use crate::violated;
 use checkers::Judged;
-use node::{Map, Node, NodeId, Observe};
+use node::{Node, NodeId, Observe};
 use protocols::replicated::{Config, Durable, Fact, Index, Members, Payload, Position, Term, View};
+use std::collections::BTreeMap;
 use world::ClusterView;
 
 /// The state of the check that runs at every step: the entries, commits and servers checked so far.
@@ -21,7 +22,7 @@ pub struct Audit<C> {
     committed: Vec<(Term, Term)>,
     /// The last committed configuration.
     members: Members,
-    leaders: Map<Term, NodeId>,
+    leaders: BTreeMap<Term, NodeId>,
 }
 
 /// One server's durable and volatile state.
@@ -66,7 +67,7 @@ impl<C> Default for Audit<C> {
             entries: Vec::new(),
             committed: Vec::new(),
             members: Members::default(),
-            leaders: Map::new(),
+            leaders: BTreeMap::new(),
         }
     }
 }

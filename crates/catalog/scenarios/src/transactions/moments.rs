@@ -6,8 +6,9 @@ use crate::violated;
 use checkers::Judged;
 use explorer::Run;
 use history::{Operation, Outcome};
-use node::{Map, Node, Set};
+use node::Node;
 use protocols::transactions::{Key, Lists, Op, Ret};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A client operation with its outcome.
 pub(super) type Asked<'a> = Operation<'a, Op, Ret>;
@@ -58,7 +59,7 @@ pub(super) fn judge<R: Rules, N: Node<Op = Op, Ret = Ret>>(
     written: &Written,
 ) -> Judged {
     let operations = run.history().operations();
-    let by_call: Map<u32, _> = operations.iter().map(|asked| (asked.call, asked)).collect();
+    let by_call: BTreeMap<u32, _> = operations.iter().map(|asked| (asked.call, asked)).collect();
     let mut moments = vec![Moment { rows: Lists::new(), after: None }];
     let mut rows = Lists::new();
     let mut all = written.iter().peekable();
@@ -71,7 +72,8 @@ pub(super) fn judge<R: Rules, N: Node<Op = Op, Ret = Ret>>(
         R::change(&before, &rows, asked)?;
         moments.push(Moment { rows: rows.clone(), after: Some(asked) });
     }
-    let done: Set<u32> = moments.iter().filter_map(|moment| Some(moment.after?.call)).collect();
+    let done: BTreeSet<u32> =
+        moments.iter().filter_map(|moment| Some(moment.after?.call)).collect();
     for asked in operations.iter().filter(|asked| matches!(asked.outcome, Outcome::Ok(_))) {
         if asked.op.only_reads() {
             let possible = possible(asked, &moments);

@@ -5,9 +5,10 @@ use crate::commit::Call;
 use checkers::Judged;
 use checkers::commit::{Commit, Parties};
 use history::{Actor, What};
-use node::{Map, Node, NodeId, Observe, RequestId};
+use node::{Node, NodeId, Observe, RequestId};
 use protocols::transactions::file_system::ROWS;
 use protocols::transactions::{Durable, Op, Ret, Row, Tx};
+use std::collections::BTreeMap;
 use std::fmt;
 use world::ClusterView;
 
@@ -40,7 +41,7 @@ fn place(row: Row) -> usize {
 /// so far.
 pub(super) struct Observed {
     rules: Commit<Tx, Call, Place>,
-    asked: Map<u32, Call>,
+    asked: BTreeMap<u32, Call>,
     heard: usize,
     looked: LogCursor,
 }
@@ -49,7 +50,7 @@ impl Default for Observed {
     fn default() -> Self {
         Self {
             rules: Commit::new((0..PARTIES).map(Place).collect()),
-            asked: Map::new(),
+            asked: BTreeMap::new(),
             heard: 0,
             looked: LogCursor::default(),
         }

@@ -7,7 +7,6 @@ use node_runtime::log::format::{self, Damage};
 use node_runtime::log::{BESIDE, Boot, Error, LOG, Log};
 use node_runtime::{Identity, Wire};
 use proptest::prelude::*;
-use std::collections::{BTreeMap, BTreeSet};
 
 fn identity() -> Identity {
     Identity { scenario: "bank".to_owned(), cluster: 3, node: NodeId(1) }
@@ -488,18 +487,6 @@ proptest! {
             Err(Damage::Format(_)) => {}
         }
     }
-}
-
-/// Logs that hold a `BTreeMap` or a `BTreeSet` can be read as `node::Map` or `node::Set`.
-#[test]
-fn maps_are_encoded_like_btrees() {
-    let pairs = [(7_u16, "b".to_owned()), (3, "a".to_owned())];
-    let (map, tree) = (node::Map::from(pairs.clone()), BTreeMap::from(pairs));
-    assert_eq!(codec::encode(&map), codec::encode(&tree));
-    assert_eq!(codec::decode::<node::Map<u16, String>>(&codec::encode(&tree)), Ok(map));
-    let (set, tree) = (node::Set::from([9_u8, 2]), BTreeSet::from([9_u8, 2]));
-    assert_eq!(codec::encode(&set), codec::encode(&tree));
-    assert_eq!(codec::decode::<node::Set<u8>>(&codec::encode(&tree)), Ok(set));
 }
 
 /// These bytes were written by the release fe1f18b, whose codec has version 1.

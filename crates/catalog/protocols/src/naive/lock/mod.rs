@@ -27,9 +27,9 @@ pub use unfenced::Unfenced;
 use crate::lease_lock::{
     Applied, Config, Durable, Hold, Lease, Object, Op, Ret, Role, Stored, View,
 };
-use node::{Cx, Map, Node, NodeId, Observe, RequestId, Step, StepId};
+use node::{Cx, Node, NodeId, Observe, RequestId, Step, StepId};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::marker::PhantomData;
 
@@ -118,8 +118,8 @@ pub struct Lock<R> {
     fence: u64,
     held: Vec<Held>,
     /// Store: the objects, and what each request wrote.
-    objects: Map<Object, Stored>,
-    done: Map<(Object, RequestId), u64>,
+    objects: BTreeMap<Object, Stored>,
+    done: BTreeMap<(Object, RequestId), u64>,
     /// Holder: the pending requests; the first is in progress.
     queue: VecDeque<(RequestId, Object)>,
     work: Option<Work>,
@@ -159,8 +159,8 @@ impl<R: Rules> Node for Lock<R> {
             config: config.clone(),
             fence: 0,
             held: Vec::new(),
-            objects: Map::new(),
-            done: Map::new(),
+            objects: BTreeMap::new(),
+            done: BTreeMap::new(),
             queue: VecDeque::new(),
             work: None,
             rules: PhantomData,

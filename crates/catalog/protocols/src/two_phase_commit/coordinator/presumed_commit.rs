@@ -33,7 +33,7 @@ impl Coordinator {
         &mut self,
         tx: TxId,
         parts: Vec<NodeId>,
-        unacked: Set<NodeId>,
+        unacked: BTreeSet<NodeId>,
         cx: &mut Cx<TwoPhaseCommit>,
     ) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
@@ -48,7 +48,7 @@ impl Coordinator {
 
     /// Aborts transactions that have only a COLLECTING record, and resends unfinished aborts.
     pub(super) fn recover(&mut self, log: &[Record], cx: &mut Cx<TwoPhaseCommit>) {
-        let mut undecided = Set::new();
+        let mut undecided = BTreeSet::new();
         for record in log {
             match record {
                 Record::Collecting { tx, request, parts } => {

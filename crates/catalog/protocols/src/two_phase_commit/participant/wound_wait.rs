@@ -42,13 +42,13 @@ impl Age {
 /// The work waiting for locks, oldest first.
 #[derive(Default)]
 pub(super) struct Queue {
-    waiting: Map<Age, Waiting>,
+    waiting: BTreeMap<Age, Waiting>,
 }
 
 struct Waiting {
     work: Vec<(Key, Action)>,
     /// The transactions that this one has already wounded.
-    wounded: Set<TxId>,
+    wounded: BTreeSet<TxId>,
 }
 
 impl Queue {
@@ -69,7 +69,7 @@ impl Participant {
         if self.is_over(tx) {
             return self.on_work(tx, request, &work, cx);
         }
-        let wounded = Set::new();
+        let wounded = BTreeSet::new();
         self.queue.waiting.entry(Age::new(request, tx)).or_insert(Waiting { work, wounded });
     }
 
@@ -78,7 +78,7 @@ impl Participant {
     /// transaction would restart, take the key again and be wounded over and over.
     pub(in super::super) fn wake(&mut self, cx: &mut Cx<TwoPhaseCommit>) {
         let mut queue = std::mem::take(&mut self.queue);
-        let mut wanted = Set::new();
+        let mut wanted = BTreeSet::new();
         queue.waiting.retain(|age, waiting| {
             if self.is_over(age.tx) {
                 return false;
