@@ -4,7 +4,6 @@
 //! A store has one directory per run, `store/NAME/TIME`, and `latest` symlinks to the newest run.
 
 use crate::{Against, Refused, flags, recorded};
-use history::sort::SortIndirectly as _;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -127,7 +126,7 @@ fn find_run(dir: &Path, depth: u8, notes: &mut Vec<String>) -> Result<Option<Pat
     let entries = entries.map_err(|error| Refused::file(format!("{}: {error}", dir.display())))?;
     let below = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let mut below: Vec<PathBuf> = below.map(|entry| entry.path()).filter(|_| depth > 0).collect();
-    below.sort_dyn_by(Ord::cmp);
+    below.sort();
     // Runs are named by their times, so the newest is last.
     if let Some(newest) = below.iter().rfind(|run| is_timestamp(run) && history(run).is_some()) {
         notes.push(format!("the newest run in {} is checked", dir.display()));

@@ -47,7 +47,6 @@ pub use validate::validate;
 use crate::verdict::refusal;
 use crate::{Cite, Model, SearchLimit, Verdict, by_call};
 use explain::Wording;
-use history::sort::SortIndirectly as _;
 use history::{History, What};
 use portfolio::{Conclusion, GaveUp};
 use std::fmt::Debug;
@@ -133,7 +132,7 @@ pub fn check_citing<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
         0 | 1 => round_robin::check_all(&subhistories, steps, options, add),
         threads => round_robin::check_all_in_parallel(threads, &subhistories, steps, options, add),
     }
-    found.sort_by_number(|(nth, _)| *nth as u64);
+    found.sort_by_key(|(nth, _)| *nth);
     let limit = found.iter().find_map(|(_, result)| match result.outcome {
         Conclusion::Unknown(GaveUp::Limit(limit)) => Some(limit),
         _ => None,

@@ -18,7 +18,6 @@ pub use intent::Intent;
 pub use malformed::Malformed;
 
 use serde::{Deserialize, Serialize};
-use sort::SortIndirectly as _;
 use std::borrow::Cow;
 use std::fmt;
 
@@ -204,7 +203,7 @@ impl<Op, Ret> History<Op, Ret> {
             }
             number += 1;
         }
-        events.sort_by_number(|(index, _)| *index as u64);
+        events.sort_by_key(|(index, _)| *index);
         History { events: events.into_iter().map(|(_, event)| event).collect() }
     }
 }

@@ -2,7 +2,6 @@
 
 use super::Finding;
 use checkers::Verdict;
-use history::sort::SortIndirectly as _;
 use history::{ParsedHistory, What};
 
 /// Downgrades a violation to an unknown verdict if `suspect` is set. `suspect` describes something
@@ -31,7 +30,7 @@ pub(super) fn across_ties<Op, Ret>(
     let mut events: Vec<_> = told.history.events.drain(..).zip(told.lines.drain(..)).collect();
     for moment in events.chunk_by_mut(|(a, _), (b, _)| a.at == b.at) {
         // This sorts only the keys, so the sort is compiled once for all types of operations.
-        moment.sort_by_number(|(event, _)| (!matches!(event.what, What::Invoke(_))).into());
+        moment.sort_by_key(|(event, _)| !matches!(event.what, What::Invoke(_)));
     }
     (told.history.events, told.lines) = events.into_iter().unzip();
     match judge(&mut told) {

@@ -4,7 +4,6 @@
 use super::Recording;
 use super::parse::Of;
 use history::recorded::{Process, Recorded};
-use history::sort::SortIndirectly as _;
 use history::value::{Scalar, Value};
 use history::{Actor, Event, History, Outcome, ParsedHistory, What};
 use rustc_hash::FxHashMap;
@@ -92,7 +91,7 @@ pub(super) fn assign<Op: Recording>(
         .filter(|(value, deadline)| written.get(value).is_none_or(|begun| begun > deadline))
         .map(|(value, deadline)| (deadline, value))
         .collect();
-    orphans.sort_dyn_by(Ord::cmp);
+    orphans.sort();
     let mut free: FxHashMap<&Scalar, VecDeque<usize>> = FxHashMap::default();
     for (nth, one) in unnamed.iter().enumerate() {
         let writes = one.with::<Op>(&Scalar::Int(0)).is_some_and(|op| op.puts().is_some());

@@ -4,7 +4,6 @@ use super::anomaly;
 use crate::models::{CounterOp, CounterRet};
 use crate::verdict::refusal;
 use crate::{Cite, Verdict};
-use history::sort::SortIndirectly as _;
 use history::{History, Outcome};
 
 /// The limit on the total number of ranges merged. Computing the possible totals is subset sum.
@@ -76,7 +75,7 @@ fn maybe_add(sums: &mut Vec<(i128, i128)>, amount: i128) {
     sums[count..]
         .iter_mut()
         .for_each(|(low, high)| (*low, *high) = (*low + amount, *high + amount));
-    sums.sort_dyn_by(Ord::cmp);
+    sums.sort();
     sums.dedup_by(|next, kept| {
         let touches = next.0 <= kept.1 + 1;
         if touches {

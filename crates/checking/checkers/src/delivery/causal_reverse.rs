@@ -5,7 +5,6 @@ use super::anomaly;
 use super::{SetOp, SetRet};
 use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
-use history::sort::SortIndirectly as _;
 use history::{History, Operation, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -39,7 +38,7 @@ pub fn causal_reverse_citing<V: Ord + Debug>(
             acknowledged.push((element, operation));
         }
     }
-    acknowledged.sort_by_number(|(_, add)| add.completed as u64);
+    acknowledged.sort_by_key(|(_, add)| add.completed);
     let mut distinct = BTreeSet::new();
     acknowledged.retain(|(element, _)| distinct.insert(*element));
     let mut saw = false;

@@ -12,7 +12,6 @@ use super::txn::{ListHistory, MicroOp, RwHistory};
 use super::witness::{Witness, of_cycle, of_flaw};
 use super::{Guarantee, Isolation, Level, Phenomenon, list, register, weak};
 use crate::{Anomaly, Cite, SearchLimit, Verdict, by_call};
-use history::sort::SortIndirectly as _;
 use history::{History, Malformed};
 use rustc_hash::{FxHashMap, FxHashSet};
 use search::{SESSION_SNAPSHOT, Searches};
@@ -251,7 +250,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
             witnesses.extend(self.cycles(level, &[]));
         }
         if !witnesses.is_empty() {
-            witnesses.sort_dyn_by_key(|witness| witness.phenomenon);
+            witnesses.sort_by_key(|witness| witness.phenomenon);
             return Judgement::Violated(witnesses);
         }
         let judgement = match order {
@@ -304,7 +303,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         };
         let mut judged: Vec<(Level, Option<bool>)> = Vec::new();
         let mut levels: Vec<Level> = Level::all().collect();
-        levels.sort_dyn_by_key(|level| std::cmp::Reverse((level.order, level.isolation)));
+        levels.sort_by_key(|level| std::cmp::Reverse((level.order, level.isolation)));
         for level in levels {
             judged.push((level, implied(&judged, level).or_else(|| decide(level))));
         }
@@ -317,7 +316,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
                 .filter(|(_, holds)| *holds == wanted)
                 .map(|(level, _)| *level)
                 .collect();
-            levels.sort_dyn_by(Ord::cmp);
+            levels.sort();
             levels
         };
         let (mut holds, mut violated) = (those(Some(true)), those(Some(false)));

@@ -3,7 +3,6 @@
 
 use super::facts::{Edge, Kind};
 use super::table::NONE;
-use history::sort::SortIndirectly as _;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -246,7 +245,7 @@ impl Graph {
                 }
             }
         }
-        found.sort_by_number(|component| component.len() as u64);
+        found.sort_by_key(|component| component.len());
         found
     }
 }

@@ -15,7 +15,6 @@ use super::facts::{Edge, Group, Kind};
 use super::graph::{Graph, Shape};
 use super::table::NONE;
 use crate::SearchLimit;
-use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashMap;
 
 /// The default budget, which takes a few seconds. A step is one merged word of the closure, and a
@@ -231,10 +230,8 @@ impl Solver<'_> {
             let by_position =
                 |writer: &usize| positions[self.shape.commit(group.writers[*writer].txn) as usize];
             match self.recorded.get(number).filter(|_| recorded) {
-                Some(known) => {
-                    order.sort_dyn_by_key(|writer| (known[*writer], by_position(writer)))
-                }
-                None => order.sort_dyn_by_key(by_position),
+                Some(known) => order.sort_by_key(|writer| (known[*writer], by_position(writer))),
+                None => order.sort_by_key(by_position),
             }
             for pair in order.windows(2) {
                 self.put(number, pair[0], pair[1], derived);

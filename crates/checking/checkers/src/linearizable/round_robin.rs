@@ -5,7 +5,6 @@ use super::options::Options;
 use super::portfolio::{Conclusion, GaveUp, ObjectResult, check_object};
 use super::subhistory::Subhistory;
 use crate::Model;
-use history::sort::SortIndirectly as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The steps per operation in the first turn, and the growth factor for each later turn.
@@ -67,7 +66,7 @@ pub(super) fn check_all_in_parallel<'a, M>(
             }
             done
         });
-        done.sort_by_number(|(nth, _)| *nth as u64);
+        done.sort_by_key(|(nth, _)| *nth);
         done.into_iter().map(|(_, result)| result).collect()
     };
     run_rounds(subhistories, steps, (AT_ONCE, &some), found);

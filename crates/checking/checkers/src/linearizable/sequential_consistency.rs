@@ -7,7 +7,6 @@
 use super::options::Options;
 use super::subhistory::{Call, OPEN, Subhistory};
 use crate::{Anomaly, Model, SearchLimit, Verdict};
-use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
@@ -30,7 +29,7 @@ pub(super) fn check<M: Model>(
     }
     let mut processes: Vec<_> = processes.into_values().collect();
     for calls in &mut processes {
-        calls.sort_by_number(|(_, call)| call.span.invoked as u64);
+        calls.sort_by_key(|(_, call)| call.span.invoked);
     }
     let Some(first) = subhistories.first() else { return (Verdict::Holds, 0, 0) };
     let known = |(_, call): &&(usize, Call<'_, M>)| call.span.completed != OPEN;

@@ -3,7 +3,6 @@
 
 use crate::Model;
 use derive_where::derive_where;
-use history::sort::SortIndirectly as _;
 use history::{Event, History, Operation, Outcome, What};
 
 /// [`Span::completed`] of an operation of unknown outcome.
@@ -66,9 +65,7 @@ pub(crate) fn spans_by_key<M: Model>(
     if failed {
         spans.retain(|(_, span)| span.completed != FAILED);
     }
-    if !spans.is_sorted_by(|(a, _), (b, _)| a <= b) {
-        spans.sort_dyn_by(|(a, _), (b, _)| a.cmp(b));
-    }
+    spans.sort_by(|(a, _), (b, _)| a.cmp(b));
     spans
 }
 

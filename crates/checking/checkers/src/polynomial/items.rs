@@ -3,7 +3,6 @@
 use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};
 use crate::Decision;
-use history::sort::SortIndirectly as _;
 
 /// An operation on a queue or a stack, with interned values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -163,7 +162,7 @@ impl Presence {
 /// a cover must exist.
 pub(crate) fn cover(items: impl Iterator<Item = Item>, from: u32, to: u32) -> Vec<Item> {
     let mut items: Vec<Item> = items.filter(Item::stays).collect();
-    items.sort_by_number(|item| item.enter.1 as u64);
+    items.sort_by_key(|item| item.enter.1);
     let mut items = items.into_iter().peekable();
     let (mut chosen, mut until): (Vec<Item>, u32) = (Vec::new(), from);
     let mut best: Option<Item> = None;

@@ -25,7 +25,6 @@ use super::blocks::{pack, sorted};
 use super::items::{self, Item, Items, Move, Presence, Words};
 use super::{FAR, NONE, OPEN, Span, conflict};
 use crate::Decision;
-use history::sort::SortIndirectly as _;
 use std::collections::VecDeque;
 
 /// Decides operations given in invocation order; empty dequeues must be completed. `values` is the
@@ -75,7 +74,7 @@ fn give_away(
     name: impl Fn(u32) -> String,
 ) -> Result<(), Decision> {
     let mut left: Vec<Item> = items.iter().filter(|item| item.leave.0 != OPEN).copied().collect();
-    left.sort_by_number(|item| item.enter.0 as u64);
+    left.sort_by_key(|item| item.enter.0);
     // For each suffix of `left`, the item whose dequeue completed first.
     let mut first: Vec<Item> = left.clone();
     for nth in (1..first.len()).rev() {
@@ -85,7 +84,7 @@ fn give_away(
     }
     let mut stayed: Vec<usize> =
         (0..items.len()).filter(|&nth| items[nth].leave.0 == OPEN).collect();
-    stayed.sort_by_number(|&nth| items[nth].enter.1 as u64);
+    stayed.sort_by_key(|&nth| items[nth].enter.1);
     for (rank, &nth) in stayed.iter().enumerate() {
         let later = left.partition_point(|other| other.enter.0 < items[nth].enter.1);
         let after = first.get(later);

@@ -16,7 +16,6 @@
 use super::blocks::{self, Block};
 use super::{NONE, OPEN, Span, conflict, observers, repeated};
 use crate::Decision;
-use history::sort::SortIndirectly as _;
 
 /// An operation on the register, with interned values. The initial value is [`INITIAL`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -488,7 +487,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         let (first, last) = (rank.saturating_sub(NEAR), (rank + NEAR).min(self.sequence.len() - 1));
         let distance = |other: &usize| other.abs_diff(rank);
         let mut near: Vec<usize> = (first..=last).filter(|&other| other != rank).collect();
-        near.sort_dyn_by_key(distance);
+        near.sort_by_key(distance);
         let chain = |rank: usize| self.chain_of[self.sequence[rank] as usize];
         let value = near.into_iter().find(|&candidate| {
             let mut block = self.blocks[chain(candidate) as usize];

@@ -5,7 +5,6 @@
 use super::register::{Access, INITIAL};
 use super::{NONE, OPEN, Span, conflict};
 use crate::Decision;
-use history::sort::SortIndirectly as _;
 
 /// Returns a conflict if an operation saw a value that had not been written by then, or that had
 /// been overwritten after each of its writes. The arguments are those of
@@ -28,7 +27,7 @@ pub(crate) fn refute(
         of_value.push((span.invoked, last.unwrap_or(span)));
         completed.extend((span.completed != OPEN).then_some((span.completed, span)));
     }
-    completed.sort_by_number(|(at, _)| *at as u64);
+    completed.sort_by_key(|(at, _)| *at);
     for at in 1..completed.len() {
         if completed[at - 1].1.invoked > completed[at].1.invoked {
             completed[at].1 = completed[at - 1].1;

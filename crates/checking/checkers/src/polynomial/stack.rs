@@ -23,7 +23,6 @@ use super::items::{self, Item, Items, Move, Presence, Words};
 use super::trees::{Alive, Depths, Reach};
 use super::{FAR, OPEN, Span, conflict};
 use crate::Decision;
-use history::sort::SortIndirectly as _;
 use std::collections::BTreeSet;
 
 /// How many times pops of unknown outcome are assigned to values.
@@ -85,7 +84,7 @@ fn arrange(mut items: Vec<Item>, empties: &[Span]) -> Result<Vec<u32>, Stuck> {
     moments.extend(passing.map(|item| (item.leave.0, item.places.0, item.places.1)));
     moments.sort_unstable();
     items.retain(Item::stays);
-    items.sort_by_number(|item| item.enter.1 as u64);
+    items.sort_by_key(|item| item.enter.1);
     let steps = Layers::new(&items).peel().map_err(Stuck::Run)?;
     Ok(merge(&steps, &moments))
 }
@@ -95,7 +94,7 @@ fn arrange(mut items: Vec<Item>, empties: &[Span]) -> Result<Vec<u32>, Stuck> {
 fn guess(items: &[Item], empties: &[Span], lost: &[Span]) -> Option<Vec<u32>> {
     let mut unpopped = deadlines(items, empties);
     for _ in 0..GUESSES {
-        unpopped.sort_by_number(|&(deadline, _)| deadline as u64);
+        unpopped.sort_by_key(|&(deadline, _)| deadline);
         let mut guessed = items.to_vec();
         for (&(_, index), pop) in unpopped.iter().zip(lost) {
             let item = &mut guessed[index];
@@ -128,8 +127,8 @@ fn guess(items: &[Item], empties: &[Span], lost: &[Span]) -> Option<Vec<u32>> {
 fn deadlines(items: &[Item], empties: &[Span]) -> Vec<(u32, usize)> {
     let (mut unpopped, mut popped): (Vec<usize>, Vec<usize>) =
         (0..items.len()).partition(|&index| items[index].leave.0 == FAR);
-    unpopped.sort_by_number(|&index| items[index].enter.0 as u64);
-    popped.sort_by_number(|&index| items[index].enter.1 as u64);
+    unpopped.sort_by_key(|&index| items[index].enter.0);
+    popped.sort_by_key(|&index| items[index].enter.1);
     let mut popped = popped.into_iter().map(|index| &items[index]).peekable();
     let mut below: BTreeSet<(u32, u32)> =
         empties.iter().map(|empty| (empty.invoked, empty.completed)).collect();

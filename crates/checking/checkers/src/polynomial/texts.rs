@@ -12,7 +12,6 @@
 use super::register::{self, Access, INITIAL};
 use super::{NONE, Span, Values, conflict};
 use crate::Decision;
-use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
@@ -163,7 +162,7 @@ impl<'a> Texts<'a> {
     fn writers(&self) -> Result<Vec<u32>, u32> {
         let mut made = vec![NONE; self.operations.len()];
         let mut values: Vec<u32> = (1..self.seen.len() as u32).collect();
-        values.sort_dyn_by_key(|&value| Reverse(self.seen[value as usize].until));
+        values.sort_by_key(|&value| Reverse(self.seen[value as usize].until));
         for value in values {
             let Seen { before, piece, until, reader } = self.seen[value as usize];
             let text = self.pieces[piece as usize].0;

@@ -7,7 +7,6 @@
 use super::{OPEN, Span, conflict};
 use crate::Decision;
 use crate::isolation::{RwOp, rw_register};
-use history::sort::SortIndirectly as _;
 use history::{Actor, Event, History, What};
 
 /// The most transactions of a short history.
@@ -28,7 +27,7 @@ pub(crate) fn decide(transactions: Vec<(Span, Vec<RwOp<u32, u32>>)>) -> Option<D
             events.push(event(completed, What::Ok(accesses)));
         }
     }
-    events.sort_by_number(|event| event.at);
+    events.sort_by_key(|event| event.at);
     let history = History { events };
     let analysis = rw_register(&history);
     analysis.linearization().map(Decision::Order).or_else(|| {

@@ -6,7 +6,6 @@ mod jsonl;
 mod number;
 mod readers;
 mod recorded;
-mod sort;
 mod spellings;
 mod text;
 

@@ -5,7 +5,6 @@
 use super::MemberOp;
 use checkers::models::{ListedSetOp, ListedSetRet, SetOp, SetRet};
 use checkers::{Conflict, Decision};
-use history::sort::SortIndirectly as _;
 use history::value::Scalar;
 use history::{Operation, Outcome};
 use rustc_hash::FxHashMap;
@@ -29,7 +28,7 @@ pub(super) fn decide(operations: &[Call<'_>]) -> Option<Decision> {
             _ => return None,
         }
     }
-    reads.sort_by_number(|(_, seen)| seen.len() as u64);
+    reads.sort_by_key(|(_, seen)| seen.len());
     // Operations are ordered by rank. A read of n elements has rank 2n + 1. An addition ranks just
     // before its witness, which is the smallest read that contains its element.
     let mut ranks = vec![usize::MAX; operations.len()];
@@ -53,7 +52,7 @@ pub(super) fn decide(operations: &[Call<'_>]) -> Option<Decision> {
     }
     let mut order: Vec<usize> = (0..operations.len()).collect();
     order.retain(|at| ranks[*at] != usize::MAX || operations[*at].completed != usize::MAX);
-    order.sort_dyn_by_key(|at| ranks[*at]);
+    order.sort_by_key(|at| ranks[*at]);
     // The operation that began last among those placed so far.
     let mut latest = None;
     for &place in &order {

@@ -5,7 +5,6 @@
 use super::MemberOp;
 use checkers::models::{ListedSetOp, ListedSetRet, SetOp};
 use checkers::{Conflict, Decision};
-use history::sort::SortIndirectly as _;
 use history::value::Scalar;
 use history::{Operation, Outcome};
 use rustc_hash::FxHashMap;
@@ -73,7 +72,7 @@ pub(super) fn refute(operations: &[Call<'_>]) -> Option<Decision> {
     }
     let conflict = |operations, reason| Some(Decision::Conflict(Conflict { operations, reason }));
     let mut by_addition: Vec<_> = lifetimes.iter().collect();
-    by_addition.sort_dyn_by_key(|(element, life)| (life.added, **element));
+    by_addition.sort_by_key(|(element, life)| (life.added, **element));
     let (mut coming, mut present) = (by_addition.into_iter().peekable(), Vec::new());
     for (place, read, seen) in reads {
         for element in seen {

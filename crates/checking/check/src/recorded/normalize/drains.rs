@@ -2,7 +2,6 @@
 
 use super::{ends, refuse};
 use history::recorded::{Kind, Misread, Process, Recorded};
-use history::sort::SortIndirectly as _;
 use history::value::Value;
 use std::borrow::Cow;
 
@@ -59,6 +58,6 @@ pub(super) fn expand(lines: Vec<Recorded<'_>>, keyed: bool) -> Result<Vec<Record
     }
     let others = lines.into_iter().enumerate().filter(|(_, line)| line.f != "drain");
     dequeues.extend(others);
-    dequeues.sort_by_number(|(index, _)| *index as u64);
+    dequeues.sort_by_key(|(index, _)| *index);
     Ok(dequeues.into_iter().map(|(_, line)| line).collect())
 }

@@ -2,7 +2,6 @@
 
 use crate::recorded::EventOrder;
 use history::recorded::{Assumptions, Format, Kind, Misread, Problem, Process, Recorded};
-use history::sort::SortIndirectly as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// What is known about the tool that wrote a history.
@@ -70,7 +69,7 @@ pub(super) fn sort(
     }
     let alternates = |order: &[usize]| is_possible(order.iter().map(|index| &lines[*index]));
     let by_time = |mut order: Vec<usize>| {
-        order.sort_dyn_by_key(|index| lines[*index].time);
+        order.sort_by_key(|index| lines[*index].time);
         order
     };
     let mut order = by_time((0..lines.len()).collect());
@@ -78,7 +77,7 @@ pub(super) fn sort(
         // Lines with equal times may be listed newest first, or grouped by type.
         let reversed = by_time((0..lines.len()).rev().collect());
         let mut grouped = order.clone();
-        grouped.sort_dyn_by_key(|index| (lines[*index].time, lines[*index].kind != Kind::Invoke));
+        grouped.sort_by_key(|index| (lines[*index].time, lines[*index].kind != Kind::Invoke));
         match [reversed, grouped].into_iter().find(|order| alternates(order)) {
             Some(other) => order = other,
             None if may_choose && is_possible(lines.iter()) => {
@@ -131,7 +130,7 @@ fn overlap(moment: &mut [usize], lines: &[Recorded<'_>]) -> bool {
             continuing.insert(process);
         }
     }
-    moment.sort_dyn_by_key(|index| match &lines[*index] {
+    moment.sort_by_key(|index| match &lines[*index] {
         line if continuing.contains(&line.process) => rounds[index],
         line if line.kind == Kind::Invoke => 0,
         _ => usize::MAX,

@@ -16,7 +16,6 @@ use crate::isolation::solve::{STEP, Solution, Solver};
 use crate::isolation::table::{Fate, NONE, Txn};
 use crate::isolation::witness::Witness;
 use crate::isolation::{Guarantee, Isolation, Level, Order, Phenomenon, weak};
-use history::sort::SortIndirectly as _;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::OnceLock;
@@ -287,7 +286,7 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         let txns = 0..self.facts.txns();
         let mut agenda: Vec<u32> =
             txns.filter(|txn| self.facts.took_effect[*txn as usize]).collect();
-        agenda.sort_dyn_by_key(|txn| {
+        agenda.sort_by_key(|txn| {
             let Txn { fate, completed, .. } = self.table.txns[*txn as usize];
             (fate != Fate::Committed, completed)
         });
