@@ -89,24 +89,31 @@ impl<const N: usize> Counter for [u64; N] {
     }
 }
 
-/// One call of [`agree`] or [`never_decreases`].
-#[doc(hidden)]
+/// One call of [`agree`] or [`never_decreases`], for Tribunal itself.
 pub struct Claim<'a> {
+    /// The invariant's name.
     pub name: &'a str,
+    /// The claimed value.
     pub shape: Shape<'a>,
+    /// The call's place in the source.
     pub location: &'a Location<'a>,
 }
 
-/// What a claim says.
-#[doc(hidden)]
+/// The content of a [`Claim`], for Tribunal itself.
 #[derive(Clone, Copy)]
 pub enum Shape<'a> {
-    Agree { key: &'a str, value: &'a str },
+    /// A call of [`agree`].
+    Agree {
+        /// The subject on which all nodes must agree.
+        key: &'a str,
+        /// This node's value for it.
+        value: &'a str,
+    },
+    /// A call of [`never_decreases`], with the [parts](Counter::parts) of its counter.
     NeverDecreases(&'a [u64]),
 }
 
-/// Sets the process's handler of claims. Only the first call has an effect.
-#[doc(hidden)]
+/// Sets the process's handler of claims, for Tribunal itself. Only the first call has an effect.
 pub fn install_claims(handler: Handler) {
     HANDLER.get_or_init(|| handler);
 }

@@ -15,9 +15,7 @@
 
 mod invariants;
 
-#[doc(hidden)]
-pub use invariants::{Claim, Shape, install_claims};
-pub use invariants::{Counter, agree, never_decreases};
+pub use invariants::{Claim, Counter, Shape, agree, install_claims, never_decreases};
 
 use std::sync::OnceLock;
 
@@ -68,15 +66,15 @@ pub fn buggify(site: &str) -> bool {
     HANDLER.get().is_some_and(|handler| (handler.buggify)(site))
 }
 
-/// The harness's implementation of [`mark`] and [`buggify`].
-#[doc(hidden)]
+/// An implementation of [`mark`] and [`buggify`], for Tribunal itself.
 pub struct Handler {
+    /// Records a label.
     pub mark: fn(&str),
+    /// Decides one call of a site.
     pub buggify: fn(&str) -> bool,
 }
 
-/// Sets the process's handler. Only the first call has an effect.
-#[doc(hidden)]
+/// Sets the process's handler, for Tribunal itself. Only the first call has an effect.
 pub fn install(handler: Handler) {
     HANDLER.get_or_init(|| handler);
 }
