@@ -9,7 +9,6 @@
 #![no_main]
 
 use history::recorded::{Format, Kind, read};
-use history::text::decode;
 use history::{Answer, History};
 use libfuzzer_sys::{Corpus, fuzz_target};
 
@@ -63,7 +62,8 @@ fuzz_target!(|bytes: &[u8]| -> Corpus {
     if bytes.len() > MAX_BYTES {
         return Corpus::Reject;
     }
-    let text = decode(bytes.to_vec());
+    let Ok(text) = history::text::from_bytes(bytes.to_vec()) else { return Corpus::Keep };
+    let text = history::terminal::plain(text);
     let _sniffed = Format::sniff(&text);
     for format in Format::ALL {
         check_lines(format, &text);

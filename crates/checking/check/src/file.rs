@@ -1,8 +1,7 @@
-//! Reads a history file as text. It may be compressed, and in any encoding.
+//! Reads a history file as text. It may be compressed.
 
 use crate::Refused;
 use flate2::read::MultiGzDecoder;
-use history::text::decode;
 use ruzstd::decoding::StreamingDecoder;
 use std::fs::File;
 use std::io::{self, Read};
@@ -41,7 +40,9 @@ pub(crate) fn text(file: &str) -> Result<String, Refused> {
     if let Some((_, what)) = OTHERS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
         return Err(Refused::bad_input(format!("{file}: this is {what}")));
     }
-    Ok(decode(bytes))
+    let text = history::text::from_bytes(bytes)
+        .map_err(|error| Refused::bad_input(format!("{file}: {error}")))?;
+    Ok(history::terminal::plain(text))
 }
 
 fn all(

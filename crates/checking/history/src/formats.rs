@@ -21,7 +21,7 @@ pub mod sessions;
 mod sniff;
 mod syntax;
 mod table;
-pub mod text;
+pub mod terminal;
 mod told;
 pub mod value;
 mod values;

@@ -11,9 +11,11 @@ mod malformed;
 #[cfg(feature = "requests")]
 pub mod requests;
 pub mod sort;
+#[cfg(feature = "text")]
+pub mod text;
 
 #[cfg(feature = "recorded")]
-pub use formats::{Answer, ParsedHistory, edn, jsonl, recorded, sessions, text, value};
+pub use formats::{Answer, ParsedHistory, edn, jsonl, recorded, sessions, terminal, value};
 pub use intent::Intent;
 pub use malformed::Malformed;
 

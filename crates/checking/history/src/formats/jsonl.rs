@@ -14,6 +14,7 @@
 use super::syntax::Syntax;
 use super::values::only;
 use crate::recorded::{self, Entry, Kind, Misread, Process, Recorded};
+use crate::text::without_mark;
 use crate::value::Value;
 use crate::{Actor, Event, History, What};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -342,7 +343,7 @@ fn next<Op: DeserializeOwned, Ret: DeserializeOwned>(
         return if line == 1 { Err(Problem::NoHeader) } else { Ok(Next::End) };
     }
     if line == 1 {
-        return header(text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)).map(|()| Next::Header);
+        return header(&without_mark(text)).map(|()| Next::Header);
     }
     if text.iter().all(u8::is_ascii_whitespace) {
         return Ok(Next::Blank);
@@ -373,8 +374,8 @@ fn read_line(input: &mut impl BufRead, text: &mut Vec<u8>) -> Result<bool, Probl
     Ok(ended || !text.is_empty())
 }
 
-fn header(text: &[u8]) -> Result<(), Problem> {
-    let header: Header = serde_json::from_slice(text).map_err(|_| Problem::NoHeader)?;
+fn header(text: &str) -> Result<(), Problem> {
+    let header: Header = serde_json::from_str(text).map_err(|_| Problem::NoHeader)?;
     if header.format != FORMAT {
         return Err(Problem::NoHeader);
     }

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 
 /// See [`Format::sniff`].
 pub(crate) fn sniff(text: &str) -> Option<Format> {
-    let mut rest = text.trim_start_matches('\u{feff}').trim_start();
+    let mut rest = text.trim_start();
     while rest.starts_with(';') {
         rest = rest.split_once('\n').map_or("", |(_, rest)| rest).trim_start();
     }

@@ -89,8 +89,6 @@ impl<'a> Reader<'a> {
             match byte {
                 b'\n' => self.line += 1,
                 b' ' | b'\t' | b'\r' | b',' | 0x0b | 0x0c => {}
-                // A byte order mark, left by concatenating files.
-                0xef if self.text[self.at..].starts_with('\u{feff}') => self.at += 2,
                 b';' if self.syntax == Syntax::Edn => {
                     let rest = &self.text.as_bytes()[self.at..];
                     self.at += rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len());

@@ -48,9 +48,9 @@ fn reader(text: &str, separator: u8) -> Reader<&[u8]> {
     builder.delimiter(separator).flexible(true).has_headers(false).from_reader(text.as_bytes())
 }
 
-/// Trims whitespace, quotes, `:`, `#` and a byte order mark from a cell.
+/// Trims whitespace, quotes, `:` and `#` from a cell.
 fn name(cell: &str) -> &str {
-    cell.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | ':' | '#' | '\u{feff}'))
+    cell.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | ':' | '#'))
 }
 
 /// Parses a line as a header, if it names enough of the columns of a history.

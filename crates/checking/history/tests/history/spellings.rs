@@ -2,7 +2,7 @@
 //! program in another language, or by a spreadsheet.
 
 use history::recorded::{Format, Process, Recorded, read};
-use history::text::decode;
+use history::terminal;
 
 /// Detects a text's format, and returns its clients' lines as `line kind process f value`.
 fn told(text: &str) -> Result<Vec<String>, String> {
@@ -62,7 +62,7 @@ fn the_logs_of_jepsens_versions() {
         for end in ["\n", "\r\n"] {
             let line = |line: &&str| format!("{before}{line}{after}{end}");
             let text: String = PRINTED.iter().map(line).collect();
-            let text = decode(text.into_bytes());
+            let text = terminal::plain(text);
             assert_eq!(operations(&text), OPERATIONS, "{text}");
             assert_eq!(operations(&text.replace(end, &format!("  {end}"))), OPERATIONS, "{text}");
             // Copying from a terminal turns tabs into spaces.

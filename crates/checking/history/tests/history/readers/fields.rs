@@ -3,7 +3,7 @@
 use super::{assert_noted, assert_refused, operations, read};
 use history::edn;
 use history::recorded::{Assumptions, Format};
-use history::text::decode;
+use history::terminal;
 
 #[test]
 fn fields_have_many_names() {
@@ -117,7 +117,7 @@ fn a_failed_cas_is_an_observation_only_if_its_error_says_so() {
 #[test]
 fn color_codes_in_values_are_data() {
     for text in ["{:type :ok :value \"\u{1b}[31mred\"}", "type,f,value\nok,read,\u{1b}[31mred"] {
-        assert_eq!(decode(text.into()), text);
+        assert_eq!(terminal::plain(text.into()), text);
     }
 }
 

@@ -1,37 +1,18 @@
-//! Decodes a history file's bytes, undoing changes that an editor, a shell or a terminal may have
-//! made.
+//! Undoes what a terminal does to a history that is copied from it.
 
 use super::table::Table;
-use std::borrow::Cow;
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark. Accepts any line endings, and
-/// removes ANSI color codes outside of strings and tables. In any other encoding, each byte
-/// becomes one character, which is enough to compare values.
-pub fn decode(bytes: Vec<u8>) -> String {
-    let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = bytes.as_chunks().0.iter().copied().map(unit);
-        char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
-    };
-    let text = match &bytes[..] {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        [1..=255, 0, 1..=255, 0, ..] => wide(&bytes, u16::from_le_bytes),
-        [0, 1..=255, 0, 1..=255, ..] => wide(&bytes, u16::from_be_bytes),
-        _ => String::from_utf8(bytes)
-            .unwrap_or_else(|error| error.into_bytes().into_iter().map(char::from).collect()),
-    };
-    let mut plain = Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(&text));
-    if plain.contains('\r') && !plain.contains('\n') {
-        plain = Cow::Owned(plain.replace('\r', "\n"));
+/// Turns lone carriage returns into newlines, and removes ANSI color codes outside of strings and
+/// tables.
+pub fn plain(mut text: String) -> String {
+    if text.contains('\r') && !text.contains('\n') {
+        text = text.replace('\r', "\n");
     }
     // Keep escape sequences in a table, where even unquoted cells are data.
-    if plain.contains("\u{1b}[") && Table::find(&plain).is_none() {
-        plain = Cow::Owned(colorless(&plain));
+    if text.contains("\u{1b}[") && Table::find(&text).is_none() {
+        text = colorless(&text);
     }
-    match plain {
-        Cow::Borrowed(plain) if plain.len() == text.len() => text,
-        plain => plain.into_owned(),
-    }
+    text
 }
 
 /// Removes ANSI escape sequences such as `ESC [ 3 2 m`, except in quoted strings, which are data.
