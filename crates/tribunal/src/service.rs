@@ -145,39 +145,14 @@
 //! # Faults
 //!
 //! List the kinds in the option `faults`, as in `"crash,partition"` or `"default,dns"`. The page
-//! of [`#[tribunal::test]`](macro@crate::test) has the other options. A test with clients gets
-//! these by default:
+//! of [`FaultKind`](crate::prelude::FaultKind) describes each, and says which a test with clients
+//! gets by default. That of [`#[tribunal::test]`](macro@crate::test) has the other options.
 //!
-//! | kind | effect |
-//! |---|---|
-//! | `crash`, `restart`, `crash_loop` | a process is killed, and restarts later, at once or repeatedly. Its writes survive |
-//! | `power_loss` | a machine loses power, and may lose unsynced data |
-//! | `pause` | a process is paused while its clocks keep running, and threads are preempted |
-//! | `partition` | the network drops messages in one or both directions. Its other name is `cut` |
-//! | `delay`, `loss`, `slow_link` | a message is late or lost, or one link is slow. TCP retransmits |
-//! | `small_buffers` | TCP sockets have buffers of 8 KiB, so large writes are short |
-//! | `failed_sync`, `slow_sync`, `full_disk` | a sync fails or is slow, or the disk is full |
-//! | `wall_offset`, `wall_drift`, `wall_jump` | a wall clock is off, drifts or jumps |
-//! | `rate` | a monotonic clock runs fast or slow |
-//! | `client_crash` | a client crashes during a call, whose outcome stays unknown |
-//! | `error_reply` | a node's HTTP request to a node of another group gets 429 or a 5xx, before or after it has taken effect |
-//! | `reset` | one connection is reset or closed, also between the connect and the request |
-//! | `retry`, `duplicate_request` | a client sends a request again. These are defaults only with [`Trial::requests`] |
-//!
-//! It gets these only if it lists them:
-//!
-//! | kind | effect |
-//! |---|---|
-//! | `half_open` | one connection goes silent for good |
-//! | `error_reply` | the same errors, also for clients and within a group |
-//! | `dns`, `new_address` | lookups of a machine's name are slow or fail, or it restarts at another address |
-//! | `early_crash` | a machine is killed during its first start |
-//! | `reboot` | a machine loses power, and its monotonic clock restarts from 0 |
-//! | `clock_step` | a wall clock jumps by minutes or hours |
-//! | `stalled_sync` | syncs block for seconds, while the machine's other threads run |
-//! | `bit_rot`, `wipe` | a machine restarts with corrupt data, or with its initial disk. See [`Machine::may_lose`] |
-//! | `upgrade` | a machine restarts with its other version. See [`Machine::upgrade`] |
-//! | `replace` | a member leaves its cluster and joins again. See [`Machine::on_leave`] |
+//! - `retry` and `duplicate_request` are defaults with [`Trial::requests`].
+//! - By default, `error_reply` hits only a node's requests to another group. If you list it, it
+//!   also hits those of clients and those within a group.
+//! - `bit_rot` and `wipe` need [`Machine::may_lose`], `upgrade` needs [`Machine::upgrade`], and
+//!   `replace` needs [`Machine::on_leave`].
 //!
 //! The compiler checks the names:
 //!

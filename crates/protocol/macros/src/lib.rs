@@ -35,7 +35,7 @@ use syn::{Error, ExprArray, FnArg, ItemFn, LitBool, LitInt, LitStr, parse_macro_
 /// |---|---|---|
 /// | `seeds = 500` | 200 | the number of cases |
 /// | `calls = 50` | 20 | the most operations in a case |
-/// | `faults = "crash,partition"` | `"default"`, or none without clients | the kinds of faults, which `tribunal::service` lists, or `"none"` |
+/// | `faults = "crash,partition"` | `"default"`, or none without clients | the kinds of faults, which `FaultKind` lists, or `"none"` |
 /// | `fault_period = "30s"` | usually 2 s; some faults last up to a minute | the longest period of faults. Set it if your timeouts are longer |
 /// | `call_timeout = "5s"` | usually 1 s, and up to 10 s | how long a client waits for an answer |
 /// | `startup_time = "10s"` | none | how long calls and `heal` wait for a node that is slow to start |

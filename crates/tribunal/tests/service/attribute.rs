@@ -1,5 +1,5 @@
 //! Tests that `#[tribunal::test]` refuses at compile time exactly the fault kinds that a trial
-//! would refuse at run time, and that the documentation lists the others.
+//! would refuse at run time.
 
 use world::parts::{KIND_TABLE, NO_SERVICE_KIND, fault_words, is_service_kind};
 
@@ -10,13 +10,4 @@ fn the_attribute_and_the_trial_accept_the_same_faults() {
     }
     let choices = fault_words(service::ALL_KINDS, ", ");
     assert!(NO_SERVICE_KIND.ends_with(&choices), "{NO_SERVICE_KIND}");
-}
-
-#[test]
-fn the_documentation_lists_every_fault() {
-    let page = include_str!("../../src/service.rs");
-    let names = KIND_TABLE.iter().flat_map(|row| row.names);
-    for name in names.filter(|name| is_service_kind(name)) {
-        assert!(page.contains(&format!("`{name}`")), "`tribunal::service` lacks {name}");
-    }
 }

@@ -1,6 +1,6 @@
 //! The table of all kinds of faults. The enum, the default lists, the check in
-//! `#[tribunal::test]`, `tribunal list` and the manual's table derive from it, so they cannot
-//! disagree about a kind's name or about who gets it.
+//! `#[tribunal::test]`, `tribunal list`, rustdoc and the manual's table derive from it, so they
+//! cannot disagree about a kind's name or about who gets it.
 //!
 //! There are three kinds of subjects here. A *protocol* is a state machine in the simulated world,
 //! a *service* is async code in a Rust test, and a *system* is the programs of a `tribunal.toml`.
@@ -57,6 +57,19 @@ macro_rules! choice {
     };
 }
 
+/// Expands to the sentence about a [`Usage`] in a kind's documentation.
+macro_rules! usage {
+    (Never) => {
+        "Only protocols have it."
+    };
+    (Listed) => {
+        "A service's test gets it if it lists it."
+    };
+    ($default:ident) => {
+        "A service's test gets it by default."
+    };
+}
+
 /// Declares `FaultKind`, `KIND_TABLE` and `NO_SERVICE_KIND` from the rows.
 macro_rules! table {
     ($($variant:ident $name:literal $(| $alias:literal)?, $usage:ident, stops: $stops:literal,
@@ -70,7 +83,12 @@ macro_rules! table {
         )]
         #[non_exhaustive]
         pub enum FaultKind {
-            $(#[doc = $doc] #[serde(rename = $name $(, alias = $alias)?)] $variant,)*
+            $(
+                #[doc = concat!("`", $name, $("` or `", $alias,)? "`: ", $doc, ".")]
+                #[doc = usage!($usage)]
+                #[serde(rename = $name $(, alias = $alias)?)]
+                $variant,
+            )*
         }
 
         impl FaultKind {
