@@ -1,4 +1,4 @@
-//! The first example of `docs/guides/services.md`.
+//! The example of a program in `docs/guides/services.md`.
 
 use std::process::Command;
 use tokio::{io::AsyncReadExt, net::TcpStream};
