@@ -54,9 +54,7 @@ impl<A: Ord + Debug> Ledger<A> {
     /// Creates a ledger with the given opening balances and a floor of 0. Any other account starts
     /// at 0.
     pub fn new(opening: impl IntoIterator<Item = (A, i64)>) -> Self {
-        // `collect` would instantiate a sort for each iterator type, which slows the build.
-        let mut balances = BTreeMap::new();
-        balances.extend(opening);
+        let balances = BTreeMap::from_iter(opening);
         let total = balances.values().map(|balance| i128::from(*balance)).sum();
         Self { floor: Some(0), accounts: balances.len(), balances, total, snapshots: 0 }
     }

@@ -29,7 +29,6 @@ pub(super) fn across_ties<Op, Ret>(
     }
     let mut events: Vec<_> = told.history.events.drain(..).zip(told.lines.drain(..)).collect();
     for moment in events.chunk_by_mut(|(a, _), (b, _)| a.at == b.at) {
-        // This sorts only the keys, so the sort is compiled once for all types of operations.
         moment.sort_by_key(|(event, _)| !matches!(event.what, What::Invoke(_)));
     }
     (told.history.events, told.lines) = events.into_iter().unzip();

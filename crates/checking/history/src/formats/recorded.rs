@@ -253,10 +253,7 @@ impl Problem {
 /// Truncates a text for an error message.
 pub(crate) fn start_of(text: &str) -> String {
     const SHOWN: usize = 60;
-    match text.char_indices().nth(SHOWN) {
-        None => text.to_owned(),
-        Some((end, _)) => format!("{}…", &text[..end]),
-    }
+    crate::clip::clip(text, SHOWN)
 }
 
 /// The format of a history file.
