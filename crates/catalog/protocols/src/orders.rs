@@ -1,8 +1,8 @@
 //! Order processing: the types shared by its protocols, clients and checks.
 
-use macros::Deserialize;
-use node::{Map, NodeId};
-use serde::Serialize;
+use node::NodeId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -206,5 +206,5 @@ pub struct View {
     /// service do when locks are used.
     pub open: Vec<u32>,
     /// Stock and payment: the amount taken from each account.
-    pub taken: Map<u16, i64>,
+    pub taken: BTreeMap<u16, i64>,
 }
