@@ -6,8 +6,8 @@
 //! changing the protocol's code. The [`prelude`](crate::prelude) has a complete test.
 
 pub use ::node::{
-    Answer, Cx, Data, Effect, EffectKind, Incarnation, Map, Mutation, MutationKind, Node, NodeId,
-    Observe, Reason, RequestId, Rng, Set, Step, StepId,
+    Answer, Cx, Data, Effect, EffectKind, Incarnation, Mutation, MutationKind, Node, NodeId,
+    Observe, Reason, RequestId, Rng, Step, StepId,
 };
 
 /// Unit tests of protocols: a [`Machine`](testing::Machine) runs one node, and a

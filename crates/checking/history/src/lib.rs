@@ -10,7 +10,6 @@ mod intent;
 mod malformed;
 #[cfg(feature = "requests")]
 pub mod requests;
-pub mod sort;
 #[cfg(feature = "text")]
 pub mod text;
 

@@ -45,8 +45,3 @@ pub fn from_bytes(bytes: Vec<u8>) -> io::Result<String> {
 pub fn without_mark(line: &[u8]) -> Cow<'_, str> {
     UTF_8.decode_with_bom_removal(line).0
 }
-
-/// Like [`from_bytes`], but replaces what is not text.
-pub fn decode(bytes: Vec<u8>) -> String {
-    UTF_8.decode(&bytes).0.into_owned()
-}

@@ -16,8 +16,7 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let file = arguments.cluster.file();
-    let text =
-        std::fs::read_to_string(&file).map_err(|error| Failure::unreadable(&file, &error))?;
+    let text = history::text::read(&file).map_err(|error| Failure::unreadable(&file, &error))?;
     let invalid = |problem: &str| Failure::bad_input(format!("{}: {problem}", file.display()));
     let table: toml::Table = toml::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
     let name = table.get("scenario").and_then(toml::Value::as_str);

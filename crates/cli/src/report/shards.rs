@@ -72,7 +72,7 @@ pub(crate) trait ShardResult: Serialize + DeserializeOwned {
 
     /// Returns whether any of these files has such a result.
     fn is_in(files: &[PathBuf]) -> bool {
-        let mut texts = files.iter().flat_map(std::fs::read_to_string);
+        let mut texts = files.iter().flat_map(history::text::read);
         texts.any(|text| {
             lines(&text).any(|(_, line)| line.is_ok_and(|record| record["kind"] == Self::KIND))
         })
@@ -81,7 +81,7 @@ pub(crate) trait ShardResult: Serialize + DeserializeOwned {
 
 /// Parses the lines that are not blank, and numbers them.
 fn lines(text: &str) -> impl Iterator<Item = (usize, serde_json::Result<Value>)> {
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let lines = (1..).zip(text.lines());
     let lines = lines.filter(|(_, line)| !line.trim().is_empty());
     lines.map(|(number, line)| (number, serde_json::from_str(line)))
 }
@@ -113,7 +113,7 @@ impl<T: ShardResult> Shards<T> {
         for path in files {
             let (shown, known) = (path.display(), shards.results.len());
             let text =
-                std::fs::read_to_string(path).map_err(|error| Failure::unreadable(path, &error))?;
+                history::text::read(path).map_err(|error| Failure::unreadable(path, &error))?;
             for (number, line) in lines(&text) {
                 line.map_err(|error| format!("not valid JSON: {error}; {RERUN_HINT}"))
                     .and_then(|line| shards.add(&line))

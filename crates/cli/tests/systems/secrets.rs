@@ -19,6 +19,14 @@ printf '%395s%s\n' : "$TOKEN"
 [ $TRIBUNAL_OPERATIONS -gt 0 ] && echo "Error: bad token $TOKEN" >&2 && exit 1
 "#;
 
+/// A program might read such a file, and its secrets would then be printed.
+#[test]
+fn an_env_file_that_is_not_text_is_refused() {
+    let project = Project::of_server("'ok'", CLIENT, "").with(".env", b"A=1\nTOKEN=gr\xfcn12345");
+    project.expect("test", 65, &[".env: line 2 is not valid UTF-8"]);
+    project.expect("test -- true", 65, &[".env: line 2 is not valid UTF-8"]);
+}
+
 /// Returns `lines` lines of `len` random characters. An even seed adds a final newline.
 fn token(seed: u64, lines: usize, len: usize) -> String {
     let mut rng = Rng::new(seed);

@@ -18,7 +18,6 @@ use crate::readiness::{Events, IN, READABLE, WRITABLE, when};
 use crate::scheduler::Channel;
 use crate::state::{Event, Kernel};
 use crate::timerfd::TimerFd;
-use node::Map;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -127,7 +126,7 @@ type Table = BTreeMap<i32, Entry>;
 pub(crate) struct Descriptors {
     /// The program process whose call is being handled. With `None`, the closures' table is used.
     pub(crate) current: Option<Pid>,
-    tables: Map<Pid, Table>,
+    tables: BTreeMap<Pid, Table>,
     /// The closures' table. Its first slot is the descriptor [`FIRST_FD`].
     slots: Vec<Slot>,
     /// The indices of the free slots.
@@ -135,10 +134,10 @@ pub(crate) struct Descriptors {
     /// The files by their ids, which are not reused. A closed one is `None`.
     files: Vec<Option<OpenFile>>,
     /// The file on which each thread is blocked. It stays open even if its descriptor is closed.
-    pub(crate) held: Map<ThreadId, FileId>,
+    pub(crate) held: BTreeMap<ThreadId, FileId>,
     pub(crate) pipes: Vec<Pipe>,
     /// The index in `pipes` for each named pipe. Machines that share its inode do not share data.
-    pub(crate) fifos: Map<(Id, Ino), usize>,
+    pub(crate) fifos: BTreeMap<(Id, Ino), usize>,
 }
 
 impl Descriptors {

@@ -12,7 +12,7 @@ use crate::id::Id;
 use crate::machine::Usage;
 use crate::os::footprint;
 use crate::state::Kernel;
-use node::Map;
+use std::collections::BTreeMap;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -113,7 +113,7 @@ impl Kernel {
 
     /// Explains the end of a simulation that has exceeded [`MAX_MEMORY`].
     pub(crate) fn describe_memory(&self) -> String {
-        let mut by_machine = Map::<Id, u64>::new();
+        let mut by_machine = BTreeMap::<Id, u64>::new();
         for process in self.programs.processes.values() {
             let task = process.threads.first().and_then(|thread| self.programs.find(*thread));
             let bytes = task.map_or(0, |task| task.real.memory());

@@ -6,7 +6,7 @@
 use crate::id::ThreadId;
 use crate::memory::plain;
 use crate::os::statics::{self, ImageId};
-use node::Map;
+use std::collections::BTreeMap;
 
 plain! {
     /// The kernel's `struct sigaction`.
@@ -31,9 +31,9 @@ pub(crate) const FIRST_REAL_TIME: i32 = 32;
 #[derive(Default)]
 pub(crate) struct Signals {
     /// Each process's actions. A handler relies on the statics of the process that has set it.
-    actions: Map<(ImageId, i32), Action>,
+    actions: BTreeMap<(ImageId, i32), Action>,
     /// The blocked signals of each thread, as bits.
-    pub(crate) masks: Map<ThreadId, u64>,
+    pub(crate) masks: BTreeMap<ThreadId, u64>,
     /// The pending signals of closures, each with its thread and its `si_code`.
     pub(crate) pending: Vec<(ThreadId, i32, i32)>,
 }

@@ -18,8 +18,7 @@ use crate::scheduler::{Channel, Scheduler};
 use crate::signal::{Signals, is_ignored_by_default};
 use crate::trigger::Triggers;
 use crate::watch::Watch;
-use node::Set;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use world::{Network, Uses};
@@ -93,7 +92,7 @@ pub(crate) struct Kernel {
     pub(crate) excerpts: Excerpts,
     pub(crate) uses: Uses,
     /// A description of each use of [`Config::unsimulated`].
-    pub(crate) assumptions: Set<(String, &'static str)>,
+    pub(crate) assumptions: BTreeSet<(String, &'static str)>,
     pub(crate) triggers: Triggers,
     pub(crate) watch: Watch,
     /// The processes that have exited, with their status if it is known.
@@ -155,7 +154,7 @@ impl Kernel {
             log: long_list(),
             excerpts: Excerpts::new(config.defers_texts),
             uses: Uses::default(),
-            assumptions: Set::new(),
+            assumptions: BTreeSet::new(),
             triggers: Triggers { effects: long_list(), ..Triggers::default() },
             watch: Watch::default(),
             exits: VecDeque::new(),

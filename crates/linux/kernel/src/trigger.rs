@@ -9,7 +9,7 @@ use crate::errno::SysResult;
 use crate::excerpts::Excerpt;
 use crate::id::Id;
 use crate::log::PacketFault;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use world::Edge;
 use world::parts::{Breakage, IoError, Phase, Syscall};
 
@@ -156,7 +156,7 @@ pub(crate) struct Triggers {
     /// The effects so far, if [`Config::logs_effects`](crate::Config::logs_effects) is set.
     pub(crate) effects: Vec<Effect<Label>>,
     /// See [`Effect::epoch`].
-    pub(crate) epochs: node::Map<Id, u64>,
+    pub(crate) epochs: BTreeMap<Id, u64>,
     pub(crate) packets: Vec<PacketTrigger>,
     pub(crate) connections: Vec<ConnectionFault>,
     /// The fault that a cue has placed on the send in progress.

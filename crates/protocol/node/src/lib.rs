@@ -25,7 +25,6 @@ pub use rng::{Rng, mix};
 pub use effect::{Answer, Effect, EffectKind, Reason, Step, variant};
 pub use ids::{Incarnation, NodeId, RequestId, StepId};
 pub use mutation::{Mutation, MutationKind, UnknownMutation};
-pub use std::collections::{BTreeMap as Map, BTreeSet as Set};
 
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt::Debug;

@@ -4,9 +4,9 @@ use super::no_wall_clocks;
 use checkers::{Anomaly, Verdict};
 use explorer::serde::{self, Deserialize, Serialize};
 use explorer::{CaseFor, Run, Scenario, Shape};
-use node::{Cx, Data, Node, NodeId, RequestId, Set};
+use node::{Cx, Data, Node, NodeId, RequestId};
 use proptest::prelude::Strategy;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
@@ -130,9 +130,9 @@ pub struct Replica<D: Document> {
     replicas: u16,
     document: D,
     /// The applied edits, by author and number.
-    known: Set<(NodeId, u32)>,
+    known: BTreeSet<(NodeId, u32)>,
     /// The requests already applied, so that a duplicate makes no second edit.
-    answered: Set<RequestId>,
+    answered: BTreeSet<RequestId>,
     /// The unacknowledged edits, by receiver and number.
     open: BTreeMap<(NodeId, u32), Msg<D::Update>>,
     /// Updates whose causal dependencies have not arrived.
@@ -193,8 +193,8 @@ impl<D: Document> Node for Replica<D> {
             replicas: *replicas,
             document: D::new(me),
             early: Vec::new(),
-            known: Set::new(),
-            answered: Set::new(),
+            known: BTreeSet::new(),
+            answered: BTreeSet::new(),
             open: BTreeMap::new(),
         }
     }

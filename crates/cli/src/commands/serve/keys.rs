@@ -32,7 +32,7 @@ pub(crate) fn write(
     }
     write_keys(&directory, nodes).map_err(|error| Failure::file(format!("{shown}: {error}")))?;
     if tls.is_none() {
-        let text = format!("tls = \"{KEYS}\"\n{}", text.trim_start_matches('\u{feff}'));
+        let text = format!("tls = \"{KEYS}\"\n{text}");
         explorer::repro::write(file, &text)?;
     }
     print_line(format!(

@@ -6,6 +6,7 @@ use crate::host::with_kernel;
 use crate::id::Id;
 use crate::net::Closing;
 use crate::trigger::ConnectionFault;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 /// Breaks a connection, either now or at the point that `fault` specifies.
@@ -32,12 +33,12 @@ pub fn watch_closings(watches: bool) {
 
 /// Returns what a machine has sent and read on each TCP [stream](crate::Message::stream) since this
 /// was last called for it.
-pub fn take_transcript(machine: Id) -> node::Map<u64, Vec<u8>> {
+pub fn take_transcript(machine: Id) -> BTreeMap<u64, Vec<u8>> {
     with_kernel(|kernel| std::mem::take(kernel.net.transcripts.entry(machine).or_default()))
 }
 
 /// Takes the start of what was sent on each TCP stream.
-pub fn take_captured() -> node::Map<u64, Vec<u8>> {
+pub fn take_captured() -> BTreeMap<u64, Vec<u8>> {
     with_kernel(|kernel| std::mem::take(&mut kernel.net.captured.streams))
 }
 

@@ -4,6 +4,7 @@ use crate::host::with_kernel;
 use crate::id::Id;
 use crate::machine::Traffic;
 use crate::net::{Abandoned, Answer, HttpLink};
+use std::collections::BTreeMap;
 
 /// Gives a machine's later TCP connections with other machines small buffers, until
 /// [`heal_network`](super::heal_network). `fault` is the id that the log gives to their effects.
@@ -40,6 +41,6 @@ pub fn http_links() -> Vec<HttpLink> {
 
 /// Returns the error responses that faults have injected for HTTP requests, keyed by connection
 /// number.
-pub fn answers() -> node::Map<usize, Answer> {
+pub fn answers() -> BTreeMap<usize, Answer> {
     with_kernel(|kernel| kernel.answers())
 }

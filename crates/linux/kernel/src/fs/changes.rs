@@ -10,7 +10,7 @@ use crate::id::{ContainerId, Id, Ino, Slot};
 use crate::memory::Timespec;
 use crate::os::fingerprint::Observation;
 use crate::state::Kernel;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A walk that collects the changes on one disk.
@@ -35,7 +35,7 @@ impl FileSystem {
     /// [`tops`](Self::tops).
     pub(super) fn shared_changes(&mut self) -> Image {
         let tops = self.tops();
-        let mut seen = node::Set::new();
+        let mut seen = BTreeSet::new();
         let mut walk = Walk::new(self, false);
         for (name, top) in tops {
             if walk.fs[top].mount != Mount::System && !walk.fs.is_in_image(top) && seen.insert(top)

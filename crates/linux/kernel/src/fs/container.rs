@@ -15,8 +15,7 @@ use crate::errno::{Errno, fail};
 use crate::id::{ContainerId, Id, Ino, PidNamespace, Slot};
 use crate::net::dns;
 use crate::state::Kernel;
-use node::{Map, Set};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -123,7 +122,7 @@ pub(crate) struct Containers {
     pub(super) all: Vec<Mounted>,
     /// The number of volume ids so far.
     volumes: u32,
-    pub(super) shared: Map<String, Ino>,
+    pub(super) shared: BTreeMap<String, Ino>,
     /// The regular files that each volume has imported from its image, for their hard links.
     pub(super) files: BTreeMap<(VolumeId, usize), Ino>,
 }
@@ -143,7 +142,7 @@ pub(crate) struct Mounted {
     pub(super) inner: BTreeMap<Slot, Ino>,
     /// The inode at each path that is a mount point.
     pub(super) mounts: Vec<(String, Ino)>,
-    pub(super) read_only: Set<VolumeId>,
+    pub(super) read_only: BTreeSet<VolumeId>,
 }
 
 impl Containers {

@@ -5,7 +5,7 @@ use crate::errno::{Errno, fail};
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
-use node::Map;
+use std::collections::BTreeMap;
 
 /// The object that a lock is on. Each value corresponds to one inode on Linux.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,7 +54,7 @@ pub(crate) struct Locks {
     /// The locks that are held. Those of one owner never overlap.
     held: Vec<Lock>,
     /// The lock for which each thread has last waited.
-    pub(crate) wanted: Map<ThreadId, Lock>,
+    pub(crate) wanted: BTreeMap<ThreadId, Lock>,
 }
 
 impl Locks {

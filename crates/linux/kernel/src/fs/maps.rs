@@ -7,7 +7,7 @@
 use super::Mount;
 use crate::id::{Id, Ino, Pid};
 use crate::state::Kernel;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// An address range that maps a file.
@@ -49,7 +49,7 @@ impl Map {
 #[derive(Default)]
 pub(crate) struct Maps {
     files: Vec<Map>,
-    locked: node::Map<Pid, Locked>,
+    locked: BTreeMap<Pid, Locked>,
 }
 
 /// The memory that a process has locked. Nothing is swapped out, so only `madvise` notices it.

@@ -63,14 +63,14 @@ pub(crate) struct FileSystem {
     seed: u64,
     inodes: Vec<Inode>,
     /// The last inode number of each mount.
-    numbers: node::Map<Mount, u64>,
+    numbers: BTreeMap<Mount, u64>,
     /// The number of hard links that have been made.
     links_made: u64,
-    disks: node::Map<Id, Disk>,
+    disks: BTreeMap<Id, Disk>,
     /// The number of changes that the disks have logged.
     pub(crate) changes: u64,
     pub(crate) containers: container::Containers,
-    settings: node::Map<Pid, Settings>,
+    settings: BTreeMap<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
     /// The host files that the run has observed, or `None` if they are not logged.
@@ -131,12 +131,12 @@ impl FileSystem {
         let mut fs = Self {
             seed,
             inodes: Vec::new(),
-            numbers: node::Map::new(),
+            numbers: BTreeMap::new(),
             links_made: 0,
-            disks: node::Map::new(),
+            disks: BTreeMap::new(),
             changes: 0,
             containers: container::Containers::default(),
-            settings: node::Map::new(),
+            settings: BTreeMap::new(),
             inputs: BTreeMap::new(),
             reads: logs_host_reads.then(Default::default),
             host: crate::os::files::Environment::current(),

@@ -63,7 +63,7 @@ struct Spared {
 #[derive(Default)]
 pub(super) struct Strays {
     /// The machines whose disks cover their strays.
-    machines: node::Set<Id>,
+    machines: BTreeSet<Id>,
     exempt: Vec<PathBuf>,
     /// The machine whose disk logs each stray.
     writers: BTreeMap<Ino, Id>,

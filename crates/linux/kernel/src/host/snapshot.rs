@@ -20,6 +20,7 @@ use crate::os::areas::available_memory;
 use crate::os::child::{Frozen, MemoryUse};
 use crate::os::raw;
 use crate::scheduler::Status;
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -210,7 +211,7 @@ impl Paused {
             Some(0) => Forked::Done(false),
             Some(MORE) => Forked::Done(true),
             Some(STALE) => {
-                let names: node::Set<_> = self.pinned.iter().map(|file| &*file.process).collect();
+                let names: BTreeSet<_> = self.pinned.iter().map(|file| &*file.process).collect();
                 let names = Vec::from_iter(names).join(" or ");
                 // The process ends after a failure, so this leaks only once.
                 Forked::Failed(format!("{names}: {STALE_MAP}").leak())

@@ -8,7 +8,6 @@ use super::socket::Common;
 use crate::errno::{Errno, fail};
 use crate::id::Id;
 use crate::state::Kernel;
-use node::Map;
 use node::mix;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -88,9 +87,9 @@ pub(super) struct Ports {
     holders: BTreeMap<(Id, u16, u64), usize>,
     tickets: u64,
     /// The last ephemeral port of each machine.
-    last: Map<Id, u16>,
+    last: BTreeMap<Id, u16>,
     /// The machines that use another's entry in `last`, because they share its address.
-    pub(super) shared: Map<Id, Id>,
+    pub(super) shared: BTreeMap<Id, Id>,
 }
 
 impl Ports {

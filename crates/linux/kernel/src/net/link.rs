@@ -10,7 +10,7 @@ use crate::id::Id;
 use crate::log::{Activity, Message, PacketFault};
 use crate::machine::Purpose;
 use crate::state::{self, Kernel};
-use node::{Map, Rng, mix};
+use node::{Rng, mix};
 use std::collections::BTreeMap;
 use world::parts::nanos;
 
@@ -27,13 +27,13 @@ const LOOPBACK_JITTER: u64 = 20_000;
 pub(crate) struct BaseLatency {
     /// The latency of the links that `by_link` omits.
     pub(crate) default: u64,
-    pub(crate) by_link: Map<(Id, Id), u64>,
+    pub(crate) by_link: BTreeMap<(Id, Id), u64>,
 }
 
 /// The start of what was sent on each TCP stream of a run with programs.
 #[derive(Default)]
 pub(crate) struct Captured {
-    pub(crate) streams: Map<u64, Vec<u8>>,
+    pub(crate) streams: BTreeMap<u64, Vec<u8>>,
     total_len: usize,
 }
 

@@ -24,43 +24,42 @@ use crate::state::{self, Kernel, TimerId};
 use crate::trigger::ConnectionFault;
 use inet::Ports;
 use link::{BaseLatency, Captured, LinkKey, Packet, Standstill};
-use node::{Map, Set};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 /// The state of the network. A *link* is a sender and a receiver, in that order.
 #[derive(Default)]
 pub(crate) struct Net {
     /// The links, from one machine to another, that drop every packet.
-    pub(crate) cut: Set<(Id, Id)>,
+    pub(crate) cut: BTreeSet<(Id, Id)>,
     /// The extra latency of links, in nanoseconds.
-    pub(crate) extra_latency: Map<(Id, Id), u64>,
+    pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
     pub(crate) base_latency: BaseLatency,
     /// Whether UDP sockets ignore the size of their receive buffers.
     pub(crate) has_unbounded_udp: bool,
     /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.
     pub(crate) has_name_server: bool,
     /// The machines whose names containers find only while they run.
-    pub(crate) hidden_while_down: Set<Id>,
+    pub(crate) hidden_while_down: BTreeSet<Id>,
     /// The addresses that a TCP socket reports in place of its peer's own.
-    pub(crate) shown_addresses: Map<IpAddr, IpAddr>,
+    pub(crate) shown_addresses: BTreeMap<IpAddr, IpAddr>,
     /// For each querying machine and name, the index of the address that came first in the last DNS
     /// reply.
-    rotations: Map<(Id, String), usize>,
+    rotations: BTreeMap<(Id, String), usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,
     pub(crate) closings: Vec<Closing>,
     /// For some machines, what they have sent and read on each stream.
-    pub(crate) transcripts: Map<Id, Map<u64, Vec<u8>>>,
+    pub(crate) transcripts: BTreeMap<Id, BTreeMap<u64, Vec<u8>>>,
     pub(crate) captured: Captured,
     standstill: Standstill,
     /// The links that hold their packets back, with those packets.
-    held: Map<(Id, Id), Vec<Packet>>,
+    held: BTreeMap<(Id, Id), Vec<Packet>>,
     /// The number of packets on each link, not counting bare acknowledgements.
-    pub(crate) packets: Map<(Id, Id), u32>,
+    pub(crate) packets: BTreeMap<(Id, Id), u32>,
     /// The first machine and port to refuse a peer because it listens on another address.
     pub(crate) unreachable_listener: Option<(Id, u16)>,
     /// For some machines, the source of the random choices for all packets to and from them.
-    keys: Map<Id, LinkKey>,
+    keys: BTreeMap<Id, LinkKey>,
     /// Whether the random delay, loss and duplication of packets have ended.
     is_healed: bool,
     /// Whether TCP segments are no longer split at random.
@@ -76,9 +75,9 @@ pub(crate) struct Net {
     netlink: Vec<netlink::Netlink>,
     tcp_ports: Ports,
     udp_ports: Ports,
-    netlink_ports: Set<(Id, u32)>,
+    netlink_ports: BTreeSet<(Id, u32)>,
     connections: tcp::Connections,
-    unix_names: Map<(Id, UnixKey), usize>,
+    unix_names: BTreeMap<(Id, UnixKey), usize>,
 }
 
 /// The event of a network timer. Each `usize` is the index of a TCP socket.

@@ -21,7 +21,7 @@ use crate::os::x86;
 use crate::scheduler::Pause;
 use crate::space::{LINKER, PAGE};
 use crate::state::Kernel;
-use node::Map;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -37,9 +37,9 @@ const OWN_CODE: &str = "a program that protects its own code, which has breakpoi
 #[derive(Default)]
 pub(crate) struct Patches {
     /// The address spaces that have ever had breakpoints, keyed by id.
-    spaces: Map<u64, Patched>,
+    spaces: BTreeMap<u64, Patched>,
     /// The files that have been scanned for sites, with `None` for those that could not be.
-    binaries: Map<Ino, Option<Arc<Binary>>>,
+    binaries: BTreeMap<Ino, Option<Arc<Binary>>>,
 }
 
 /// The code of one address space, and whether it has breakpoints now.

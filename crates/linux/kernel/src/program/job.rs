@@ -3,7 +3,7 @@
 use super::Program;
 use crate::id::{Id, Pid};
 use crate::state::Kernel;
-use node::Map;
+use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{ExitStatus, Output};
 
@@ -26,7 +26,7 @@ pub struct Job {
 #[derive(Default)]
 pub(crate) struct Jobs {
     /// The jobs whose result has not been taken.
-    open: Map<Job, Open>,
+    open: BTreeMap<Job, Open>,
 }
 
 #[derive(Default)]

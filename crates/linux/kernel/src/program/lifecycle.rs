@@ -10,7 +10,7 @@ use crate::id::{INIT, Id, Pid, ThreadId};
 use crate::memory::{Addr, Memory};
 use crate::scheduler::{Channel, FutexKey};
 use crate::state::Kernel;
-use node::Set;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Outside a container, a machine's ids count up from this one.
@@ -193,7 +193,7 @@ impl Kernel {
 
     /// Returns the process groups that the end of `pid` may orphan: those that it or one of its
     /// children [anchors](Self::anchors_group).
-    fn groups_anchored_through(&self, pid: Pid) -> Set<Pid> {
+    fn groups_anchored_through(&self, pid: Pid) -> BTreeSet<Pid> {
         let processes = self.programs.processes.iter();
         let family = processes.filter(|(id, process)| **id == pid || process.parent == pid);
         let anchors = family.filter(|(id, _)| self.anchors_group(**id));

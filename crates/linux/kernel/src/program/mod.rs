@@ -52,10 +52,9 @@ use crate::scheduler::{Channel, FutexKey};
 use crate::signal::Action;
 use crate::space::{Remote, Space};
 use crate::state::Kernel;
-use node::{Map, Set};
 use registers::Registers;
 use signals::{Info, SignalStack};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The virtual time that reading a clock takes, in nanoseconds.
@@ -74,17 +73,17 @@ pub(crate) struct Programs {
     /// The programs' threads, by [`ThreadId`].
     tasks: Vec<Option<Box<Task>>>,
     /// The first process of each machine's latest program.
-    pub(crate) first: Map<Id, Pid>,
+    pub(crate) first: BTreeMap<Id, Pid>,
     /// The credentials of the processes in containers. They outlast a process, as sockets do.
-    pub(crate) credentials: Map<Pid, Credentials>,
+    pub(crate) credentials: BTreeMap<Pid, Credentials>,
     /// The last process or thread id of each machine. Only a container's count starts anew.
-    ids: Map<Id, u16>,
+    ids: BTreeMap<Id, u16>,
     /// The number of address spaces so far.
     spaces: u64,
     /// The calls so far, except the dynamic linker's.
     pub(crate) calls: Vec<ProgramCall>,
     /// The last lines that each machine's latest program has printed.
-    pub(crate) last_lines: Map<Id, Vec<String>>,
+    pub(crate) last_lines: BTreeMap<Id, Vec<String>>,
     /// The thread whose call is being handled.
     pub(crate) caller: Option<ThreadId>,
     pub(crate) jobs: job::Jobs,
@@ -94,9 +93,9 @@ pub(crate) struct Programs {
     pub(crate) segments: Vec<Segment>,
     pub(crate) semaphores: semaphores::Semaphores,
     /// The files in `/proc` through which threads can be renamed.
-    pub(crate) name_files: Map<Ino, ThreadId>,
+    pub(crate) name_files: BTreeMap<Ino, ThreadId>,
     /// The calls that have failed with `ENOSYS` because programs can do without them.
-    pub(crate) fallbacks: Set<&'static str>,
+    pub(crate) fallbacks: BTreeSet<&'static str>,
     /// Whether any process has installed a seccomp filter.
     pub(crate) has_seccomp_filter: bool,
     pub(crate) missing: Missing,
@@ -144,14 +143,14 @@ pub(crate) struct Process {
     pub(crate) image: Arc<Image>,
     pub(crate) space: Arc<Space>,
     /// The actions that are not the default.
-    pub(crate) actions: Map<i32, Action>,
+    pub(crate) actions: BTreeMap<i32, Action>,
     /// The signals that any of its threads may take.
     pub(crate) pending: Vec<Info>,
-    pub(crate) timers: Map<i32, timers::Timer>,
+    pub(crate) timers: BTreeMap<i32, timers::Timer>,
     /// The id of the next timer that `timer_create` makes.
     pub(crate) next_timer: i32,
     /// Its contexts for asynchronous I/O, by their ids.
-    pub(crate) aio_contexts: Map<Addr, aio::Context>,
+    pub(crate) aio_contexts: BTreeMap<Addr, aio::Context>,
     /// Whether its parent is suspended in `vfork`.
     pub(crate) suspends_parent: bool,
     /// Whether it has called `execve` since it was forked.
@@ -190,7 +189,7 @@ pub(crate) struct Task {
     /// The mask to restore after a call that has replaced it, such as `ppoll`.
     pub(crate) saved_mask: Option<u64>,
     /// The vector registers saved on entry to each running signal handler, by frame address.
-    saved_vectors: Map<usize, Vec<u8>>,
+    saved_vectors: BTreeMap<usize, Vec<u8>>,
 }
 
 /// The state of a thread, which decides what it does when it is next scheduled.
@@ -252,7 +251,7 @@ impl Task {
             pending: Vec::new(),
             signal_stack: SignalStack::DISABLED,
             saved_mask: None,
-            saved_vectors: Map::new(),
+            saved_vectors: BTreeMap::new(),
         }
     }
 }
@@ -276,10 +275,10 @@ impl Process {
             threads: Vec::new(),
             image,
             space,
-            actions: Map::new(),
+            actions: BTreeMap::new(),
             pending: Vec::new(),
-            timers: Map::new(),
-            aio_contexts: Map::new(),
+            timers: BTreeMap::new(),
+            aio_contexts: BTreeMap::new(),
             suspends_parent: false,
             next_timer: 0,
             has_executed: false,

@@ -7,7 +7,7 @@
 use crate::id::{Id, Ino, Pid, ThreadId};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// The name under which the sends on tapped links are reported. They do not wait.
@@ -27,17 +27,17 @@ pub struct Report {
 
 #[derive(Default)]
 pub(crate) struct Reports {
-    pub(crate) files: Map<Ino, &'static str>,
-    pub(crate) feeds: Map<Ino, &'static str>,
+    pub(crate) files: BTreeMap<Ino, &'static str>,
+    pub(crate) feeds: BTreeMap<Ino, &'static str>,
     /// The answers that each machine has yet to read.
-    pub(crate) answers: Map<Id, Vec<u8>>,
+    pub(crate) answers: BTreeMap<Id, Vec<u8>>,
     /// What each process has written to each file since its last newline.
-    pub(super) unfinished: Map<Pid, Map<&'static str, Vec<u8>>>,
+    pub(super) unfinished: BTreeMap<Pid, BTreeMap<&'static str, Vec<u8>>>,
     /// The links whose TCP data is reported.
-    pub(crate) taps: Set<(Id, Id)>,
+    pub(crate) taps: BTreeSet<(Id, Id)>,
     unread: Vec<Report>,
     /// The threads whose lines have not been acknowledged.
-    pub(crate) waiting: Set<ThreadId>,
+    pub(crate) waiting: BTreeSet<ThreadId>,
 }
 
 impl Reports {

@@ -8,7 +8,7 @@ use crate::id::{Id, Pid, ThreadId};
 use crate::memory::plain;
 use crate::scheduler::Channel;
 use crate::state::Kernel;
-use node::Map;
+use std::collections::BTreeMap;
 
 /// `SEMVMX`, the largest value.
 pub(crate) const MAX_VALUE: i32 = 32_767;
@@ -30,12 +30,12 @@ pub(crate) struct Semaphore {
     /// The last process that has operated on it.
     pub(crate) user: Pid,
     /// What the end of each process adds to the value, under `SEM_UNDO`.
-    undo: Map<Pid, i32>,
+    undo: BTreeMap<Pid, i32>,
 }
 
 impl Semaphore {
     pub(crate) fn new(value: i32, user: Pid) -> Self {
-        Self { value, user, undo: Map::new() }
+        Self { value, user, undo: BTreeMap::new() }
     }
 }
 
@@ -81,7 +81,7 @@ impl Set {
 
     /// Returns the first operation that cannot proceed. Fails with `ERANGE` if a value overflows.
     pub(crate) fn first_blocked(&self, all: &[Operation]) -> Result<Option<Operation>, Errno> {
-        let mut values = Map::new();
+        let mut values = BTreeMap::new();
         for operation @ &Operation { index, change, .. } in all {
             let value = values.entry(index).or_insert(self.semaphores[usize::from(index)].value);
             *value += i32::from(change);
@@ -98,11 +98,11 @@ impl Set {
 #[derive(Default)]
 pub(crate) struct Semaphores {
     /// The sets, by their machine and id.
-    pub(crate) sets: Map<(Id, i32), Set>,
+    pub(crate) sets: BTreeMap<(Id, i32), Set>,
     /// The number of sets that each machine has created.
-    pub(crate) created: Map<Id, i32>,
+    pub(crate) created: BTreeMap<Id, i32>,
     /// The results of the calls that other threads have completed.
-    pub(crate) results: Map<ThreadId, Result<(), Errno>>,
+    pub(crate) results: BTreeMap<ThreadId, Result<(), Errno>>,
 }
 
 impl Kernel {

@@ -14,7 +14,7 @@ use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::id::{ContainerId, FileId, INIT, Id, Pid};
 use crate::os::child::programs_are_supported;
 use crate::state::Kernel;
-use node::Map;
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ const FOLLOW_LINK: bool = true;
 pub struct Program {
     /// The program's name or path, and then its arguments.
     arguments: Vec<OsString>,
-    environment: Map<OsString, OsString>,
+    environment: BTreeMap<OsString, OsString>,
     directory: PathBuf,
     /// The descriptors of a closure that become its first standard streams.
     streams: Vec<i32>,
@@ -49,7 +49,7 @@ impl Program {
     /// directory is resolved against `home`.
     pub fn new(command: &Command, home: &Path) -> Self {
         let defaults = [("PATH".into(), DEFAULT_PATH.into()), ("HOME".into(), home.into())];
-        let mut environment = Map::from(defaults);
+        let mut environment = BTreeMap::from(defaults);
         for (name, value) in command.get_envs() {
             match value {
                 Some(value) => environment.insert(name.to_owned(), value.to_owned()),

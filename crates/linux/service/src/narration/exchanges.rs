@@ -14,7 +14,6 @@
 use explorer::engine::{Exchange, Intent};
 use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, clip};
 use explorer::story::{servers, time};
-use history::sort::SortIndirectly as _;
 use world::{EventKind, TraceEvent};
 
 /// A longer pause between two requests ends a burst, in nanoseconds.
@@ -136,7 +135,7 @@ pub(super) fn place<'a>(
         .iter()
         .filter_map(|exchange| place_one(exchange, &transfers, events, names))
         .collect();
-    all.sort_dyn_by_key(|placed| placed.line.event);
+    all.sort_by_key(|placed| placed.line.event);
 
     let operations = events.iter().filter(|event| event.what == EventKind::Invoke).count();
     mark_idle(&mut all, operations, servers(names));
@@ -234,7 +233,7 @@ fn mark_idle(all: &mut [Placed<'_>], operations: usize, servers: usize) {
     // A connection's burst is idle only if all of its requests are. Otherwise a real transaction's
     // `BEGIN` and `COMMIT` would be hidden, because a poll sends those too.
     let mut by_connection = Vec::from_iter(all.iter_mut());
-    by_connection.sort_dyn_by_key(|placed| placed.exchange.connection);
+    by_connection.sort_by_key(|placed| placed.exchange.connection);
     let bursts = by_connection.chunk_by_mut(|placed, next| {
         placed.exchange.connection == next.exchange.connection && placed.is_just_before(next)
     });
@@ -304,7 +303,7 @@ pub(super) fn add_replies(chosen: &[Chosen<'_>], events: &[TraceEvent]) -> Vec<L
         lines.push(line);
     }
 
-    lines.sort_dyn_by_key(|line| line.at);
+    lines.sort_by_key(|line| line.at);
     lines
 }
 

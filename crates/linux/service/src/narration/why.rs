@@ -8,7 +8,6 @@ use explorer::Why;
 use explorer::story::parts::{clip, time};
 use explorer::subject::{FailingRun, Removal, Wording};
 use explorer::why::Nearest;
-use history::sort::SortIndirectly as _;
 use world::{Edge, EventKind, Fault, Origin, Place, TraceEvent};
 
 /// A timed fault at most this many nanoseconds after a machine's action counts as aimed at it.
@@ -21,7 +20,7 @@ pub(crate) fn explain(run: FailingRun<'_>, branch: Branch<'_>, is_slow: bool) ->
     let mut removals = run.removals(&ServiceWording);
     let nearest = nearest(&run, &removals);
 
-    removals.sort_dyn_by_key(|removal| removal.start.unwrap_or(usize::MAX));
+    removals.sort_by_key(|removal| removal.start.unwrap_or(usize::MAX));
     let parts = removals.into_iter().map(|removal| removal.part).collect();
 
     let (futures, turning) = Continuations::new(&run, branch, is_slow).bisect();

@@ -26,6 +26,8 @@ pub(crate) struct Test {
     command: Command,
     deadline: Duration,
     seeds: u64,
+    /// Why the secrets of an env file are unknown. The test then fails with this error.
+    unreadable: Option<String>,
 }
 
 impl Test {
@@ -35,7 +37,9 @@ impl Test {
         use_host_paths(environment::paths(given.words.iter().chain(variables.values())));
 
         // The options last as long as the process.
-        let found = secrets::of_environment(&variables).into_iter();
+        let found = secrets::of_environment(&variables);
+        let unreadable = found.as_ref().err().cloned();
+        let found = found.unwrap_or_default().into_iter();
         let leak = |(name, value): (String, String)| (&*name.leak(), &*value.leak());
         let mut options = Options::default();
         options.is_plain = true;
@@ -46,7 +50,7 @@ impl Test {
 
         let mut command = Command::new(&given.words[0]);
         command.args(&given.words[1..]).envs(variables).current_dir(shell::project());
-        Self { name: given.name, command, deadline: given.deadline, seeds: given.seeds }
+        Self { name: given.name, command, deadline: given.deadline, seeds: given.seeds, unreadable }
     }
 
     async fn body(&self, trial: Trial) -> Verdict {
@@ -93,6 +97,10 @@ impl test_runner::Test for Test {
         loud: bool,
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), Error> {
+        if let Some(why) = &self.unreadable {
+            return Err(Error::Invalid(why.clone()));
+        }
+
         let strace = test_runner::overrides::strace();
         let limits = Limits { deadline: self.deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) =

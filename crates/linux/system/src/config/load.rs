@@ -26,7 +26,7 @@ pub(crate) fn read(name: &str) -> Result<System, Error> {
     }
 
     let mut system = from_bytes(name, bytes, compose::apply)?;
-    system.found_secrets = secrets::search(&system);
+    system.found_secrets = secrets::search(&system).map_err(Error::Invalid)?;
     Ok(system)
 }
 
@@ -44,9 +44,10 @@ pub fn lint(bytes: &[u8]) -> Result<Vec<String>, Error> {
 }
 
 fn from_bytes(name: &str, bytes: Vec<u8>, add_services: AddServices) -> Result<System, Error> {
+    let text = history::text::from_bytes(bytes)
+        .map_err(|error| Error::Invalid(format!("{name}: {error}")))?;
     // A carriage return would become part of a multi-line command.
-    let text = history::text::decode(bytes).replace("\r\n", "\n");
-    let text = text.trim_start_matches('\u{feff}');
+    let text = &text.replace("\r\n", "\n");
     from_text(text, add_services).map_err(|mistake| Error::Invalid(mistake.describe(name, text)))
 }
 

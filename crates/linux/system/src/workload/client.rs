@@ -237,7 +237,7 @@ impl<'a> Client<'a> {
     /// of its own commands. Refuses the test if a line is invalid.
     async fn record_lines(&mut self, text: &str) {
         let first = self.lines + 1;
-        for line in text.lines().map(|line| line.trim_start_matches('\u{feff}').trim()) {
+        for line in history::text::without_mark(text.as_bytes()).lines().map(str::trim) {
             self.lines += 1;
             if line.is_empty() {
                 continue;

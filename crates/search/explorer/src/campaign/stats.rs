@@ -11,8 +11,7 @@ use crate::run::shape::Shape;
 use crate::run::signature::panic_location;
 use crate::search::Swept;
 use checkers::{Anomaly, Verdict};
-use history::sort::SortIndirectly as _;
-use node::{Map, mix};
+use node::mix;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -40,14 +39,14 @@ pub(super) struct Stats {
     operations: (u64, u64),
     /// The reasons why operations failed, with their counts. Only cases in which no operation
     /// succeeded contribute.
-    errors: Map<String, u64>,
+    errors: BTreeMap<String, u64>,
     /// A tally for each kind in [`Faults::ALL`]. A service counts its own kinds with its evidence.
     faults: Vec<Tally>,
-    marks: Map<Cow<'static, str>, Reached>,
-    metrics: Map<Cow<'static, str>, Metric>,
+    marks: BTreeMap<Cow<'static, str>, Reached>,
+    metrics: BTreeMap<Cow<'static, str>, Metric>,
     unknown: u64,
     reason: Option<String>,
-    findings: Map<String, Finding>,
+    findings: BTreeMap<String, Finding>,
     uses: Uses,
     pub(super) swept: Option<Swept>,
     pub(super) broken: Option<Broken>,
@@ -239,7 +238,7 @@ impl Stats {
             self.findings.iter().filter(|(key, finding)| **key == group(&finding.anomaly, true));
         let ignored: Vec<u64> = ignored.map(|(_, finding)| finding.index).collect();
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
-        findings.sort_dyn_by_key(|finding| (Rank::of(&finding.anomaly), finding.index));
+        findings.sort_by_key(|finding| (Rank::of(&finding.anomaly), finding.index));
         let known = |finding: &mut Finding| {
             ignored.contains(&finding.index) || budget.excepts(&finding.anomaly)
         };
@@ -384,7 +383,7 @@ pub(super) struct Merged {
     /// The first case that an interrupted campaign skipped, if it ran any later case.
     pub(super) gap: Option<u64>,
     blocks: u64,
-    waiting: Map<u64, Stats>,
+    waiting: BTreeMap<u64, Stats>,
 }
 
 impl Merged {
@@ -396,7 +395,7 @@ impl Merged {
             digests,
             gap: None,
             blocks: block,
-            waiting: Map::new(),
+            waiting: BTreeMap::new(),
         }
     }
 

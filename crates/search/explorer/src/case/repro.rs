@@ -13,7 +13,6 @@ use crate::run::panic::catch;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature;
 use checkers::Anomaly;
-use history::sort::SortIndirectly as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -443,7 +442,7 @@ pub fn below(folder: &Path) -> Vec<PathBuf> {
             }
         }
     }
-    found.sort_dyn_by(Ord::cmp);
+    found.sort();
     found
 }
 

@@ -1,7 +1,6 @@
 //! Shortens the page of a very long run. It keeps the start, the end and the events that explain
 //! the failure.
 
-use history::sort::SortIndirectly as _;
 use std::ops::Range;
 
 /// A run with up to this many events is shown in full.
@@ -35,7 +34,7 @@ impl Cut {
             all.push(link.saturating_sub(AROUND_LINE)..(link + AROUND_LINE).min(events));
         }
 
-        all.sort_dyn_by_key(|range| range.start);
+        all.sort_by_key(|range| range.start);
         let mut kept: Vec<Range<usize>> = Vec::new();
         for range in all {
             match kept.last_mut() {

@@ -1,6 +1,6 @@
 //! Reads the source lines that requested effects, if their files are available.
 
-use node::Map;
+use std::collections::BTreeMap;
 use std::panic::Location;
 use std::path::Path;
 use world::TraceEvent;
@@ -8,9 +8,9 @@ use world::TraceEvent;
 /// Returns the text of each source line that an event refers to, keyed by `file:line`. The
 /// compiler's paths are relative to the workspace root, which is assumed to be the current
 /// directory or an ancestor.
-pub(super) fn lines(events: &[TraceEvent]) -> Map<String, String> {
-    let mut files: Map<&str, Option<String>> = Map::new();
-    let mut lines = Map::new();
+pub(super) fn lines(events: &[TraceEvent]) -> BTreeMap<String, String> {
+    let mut files: BTreeMap<&str, Option<String>> = BTreeMap::new();
+    let mut lines = BTreeMap::new();
     for at in events.iter().filter_map(|event| event.source) {
         let text = files.entry(at.file()).or_insert_with(|| read(at.file()));
         let line = text.as_ref().and_then(|text| line(text, at));

@@ -7,7 +7,6 @@
 
 use super::panic::catch;
 use codec::value::{Error, Sort, from_value, to_value};
-use history::sort::SortIndirectly as _;
 use node::{Answer, Data, Effect, Node};
 use std::any::type_name;
 use std::fmt::Debug;
@@ -107,7 +106,7 @@ fn is_reordered(a: &dyn Debug, b: &dyn Debug) -> bool {
 pub(crate) fn is_permutation(a: &str, b: &str) -> bool {
     fn words(text: &str) -> Vec<&str> {
         let mut words: Vec<_> = text.split([' ', ',', '{', '}']).collect();
-        words.sort_dyn_by(Ord::cmp);
+        words.sort();
         words
     }
     a == b || words(a) == words(b)

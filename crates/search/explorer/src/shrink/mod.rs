@@ -49,10 +49,10 @@ use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature::panic_location;
 use crate::run::traced::Traced;
 use crate::run::watch::Purpose;
-use node::Map;
 use ops::{Pool, own_draws};
 use proptest::test_runner::TestRunner;
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use world::parts::STEP_LIMIT;
 
@@ -176,7 +176,7 @@ struct Shrinker<'a> {
     max_runs: u64,
     steps: u64,
     /// The generator's state before it drew the operation of each call, where that is known.
-    draws: Map<u32, TestRunner>,
+    draws: BTreeMap<u32, TestRunner>,
     /// Operations that can replace those of the case. They are drawn on first use.
     pool: OnceCell<Pool>,
     recorded: Recorded,

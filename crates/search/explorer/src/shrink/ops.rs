@@ -13,9 +13,9 @@ use crate::case::erased::{AnyCase, AnyOp, test_runner};
 use crate::case::runner::Runner;
 use crate::case::space::CaseSpace;
 use crate::run::panic::catch;
-use history::sort::SortIndirectly as _;
-use node::{Map, Rng};
+use node::Rng;
 use proptest::test_runner::TestRunner;
+use std::collections::BTreeMap;
 
 /// The number of operations that are drawn for the pool.
 const DRAWS: usize = 512;
@@ -85,7 +85,7 @@ impl Pool {
             });
         }
         let mut ops: Vec<_> = ops.into_iter().map(|op| (Words::of(&op), op)).collect();
-        ops.sort_dyn_by(|(a, _), (b, _)| a.complexity().cmp(&b.complexity()));
+        ops.sort_by(|(a, _), (b, _)| a.complexity().cmp(&b.complexity()));
         ops.dedup_by(|(_, a), (_, b)| a == b);
         Self(ops)
     }
@@ -114,8 +114,8 @@ impl Pool {
 
 /// Returns the generator's state before it drew each call's operation, for the operations that came
 /// from the case's seed.
-pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> Map<u32, TestRunner> {
-    let (scenario, mut draws) = (runner.scenario(), Map::new());
+pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> BTreeMap<u32, TestRunner> {
+    let (scenario, mut draws) = (runner.scenario(), BTreeMap::new());
     let shape = runner.simulator.shape();
     // A seed draws the cluster first, and then one operation after another.
     let (draw, mut state) = (scenario.op(), test_runner(case.seed.0));

@@ -9,7 +9,8 @@ use super::edit::{depends_on, drop_call, remove_from, renumber, without_node};
 use super::simpler::{shorter, simpler};
 use super::triggers::{adjacent_places, injection_event};
 use crate::case::erased::AnyCase;
-use node::{Map, NodeId};
+use node::NodeId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::case::Profile;
 use world::{EventKind, Fault, Kind, Origin, Place};
@@ -32,7 +33,7 @@ impl Shrinker<'_> {
             }
             _ => None,
         });
-        let begins: Map<u32, Duration> = begins.collect();
+        let begins: BTreeMap<u32, Duration> = begins.collect();
         self.edit(|case| {
             for call in &mut case.calls {
                 call.at = begins.get(&call.id).copied().unwrap_or(call.at);

@@ -5,7 +5,6 @@ use super::Shrinker;
 use super::simpler::time_mut;
 use crate::case::erased::AnyCase;
 use crate::generate::MAX_DELAY;
-use history::sort::SortIndirectly as _;
 use std::time::Duration;
 use world::{Address, EventKind, Fault, FaultKind, Faults, Kind, Place, TraceEvent};
 
@@ -71,6 +70,6 @@ fn messages(events: &[TraceEvent]) -> Vec<Address> {
     };
     let sends = events.iter().filter(|event| event.what == EventKind::Send);
     let mut addresses: Vec<_> = sends.filter_map(address).collect();
-    addresses.sort_dyn_by_key(|address| address.nth);
+    addresses.sort_by_key(|address| address.nth);
     addresses
 }

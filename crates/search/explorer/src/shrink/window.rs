@@ -3,7 +3,6 @@
 
 use super::Shrinker;
 use super::edit::drop_call;
-use history::sort::SortIndirectly as _;
 use std::collections::BTreeSet;
 
 /// Workloads with at most this many calls are left to the other passes.
@@ -15,7 +14,7 @@ impl Shrinker<'_> {
         if self.best.calls.len() <= SHORT || !self.runner.has_costly_runs() {
             return;
         }
-        self.edit(|case| case.calls.sort_dyn_by_key(|call| call.at));
+        self.edit(|case| case.calls.sort_by_key(|call| call.at));
         self.drop_last_calls();
         self.drop_first_calls();
     }

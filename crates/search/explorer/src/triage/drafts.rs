@@ -11,7 +11,7 @@ use crate::generate::CaseOptions;
 use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replayed;
 use crate::search::Strategy;
-use node::Map;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -27,7 +27,7 @@ pub struct Drafts {
     /// compute the seed that reruns a finding.
     campaign: Option<(String, u64, Strategy)>,
     /// The path of each draft, by signature.
-    saved: Mutex<Map<String, PathBuf>>,
+    saved: Mutex<BTreeMap<String, PathBuf>>,
     /// The saved cases that no longer fail as saved, and so cannot stand for a new failure.
     stale: Vec<PathBuf>,
 }
@@ -113,7 +113,7 @@ impl Drafts {
         }
     }
 
-    fn saved(&self) -> MutexGuard<'_, Map<String, PathBuf>> {
+    fn saved(&self) -> MutexGuard<'_, BTreeMap<String, PathBuf>> {
         self.saved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

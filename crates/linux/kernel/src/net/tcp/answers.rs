@@ -14,8 +14,7 @@ use crate::id::Id;
 use crate::log::Activity;
 use crate::state::Kernel;
 use crate::trigger::ConnectionFault;
-use node::{Map, Set};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::http::{Conversation, Transport};
 use world::parts::{Breakage, ErrorStatus, Phase, nanos};
 
@@ -71,11 +70,11 @@ pub struct Answer {
 #[derive(Default)]
 pub(super) struct Http {
     conversations: BTreeMap<usize, Conversation>,
-    answers: Map<usize, Answer>,
+    answers: BTreeMap<usize, Answer>,
     repeats: Vec<Repeat>,
-    links: Set<HttpLink>,
+    links: BTreeSet<HttpLink>,
     /// The machines that are each machine's dependencies.
-    dependencies: Map<Id, Vec<Id>>,
+    dependencies: BTreeMap<Id, Vec<Id>>,
 }
 
 impl Http {
@@ -103,7 +102,7 @@ impl Kernel {
         self.net.connections.http.links.iter().copied().collect()
     }
 
-    pub(crate) fn answers(&self) -> Map<usize, Answer> {
+    pub(crate) fn answers(&self) -> BTreeMap<usize, Answer> {
         self.net.connections.http.answers.clone()
     }
 

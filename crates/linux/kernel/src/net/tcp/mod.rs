@@ -31,7 +31,6 @@ use super::options::Opt;
 use super::socket::Common;
 use crate::id::Id;
 use crate::readiness::{Events, HUP, READABLE, WRITABLE, when};
-use node::Map;
 use output::Flow;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -137,12 +136,12 @@ pub(super) struct Connections {
     /// The socket for each machine, local address and remote address.
     sockets: BTreeMap<(Id, SocketAddr, SocketAddr), usize>,
     /// The sockets that listen on each port of each machine.
-    listeners: Map<(Id, u16), Vec<usize>>,
+    listeners: BTreeMap<(Id, u16), Vec<usize>>,
     /// For each connection, the arrival time of the latest segment in each direction: index 0 is
     /// from the accepting end, and 1 from the connecting end.
     arrivals: Vec<[u64; 2]>,
     /// The connections that a fault has broken.
-    broken: Map<usize, Breakage>,
+    broken: BTreeMap<usize, Breakage>,
     stalled: Option<stall::Stalled>,
     http: answers::Http,
 }

@@ -231,7 +231,7 @@ pub(in crate::execution) struct ServiceFaults {
     /// The number of times that a machine has moved to a new address.
     pub(in crate::execution) moves: usize,
     /// The machines and clients that a fault has given an error reply.
-    pub(in crate::execution) answered: node::Set<NodeId>,
+    pub(in crate::execution) answered: BTreeSet<NodeId>,
 }
 
 /// A service fault that has been armed or injected.

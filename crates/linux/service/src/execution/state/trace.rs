@@ -75,9 +75,9 @@ pub(in crate::execution) struct Trace {
     /// The ends of connections, once the run has ended.
     pub(in crate::execution) closings: Vec<kernel::Closing>,
     /// What was sent on each stream, once the run has ended.
-    pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
+    pub(in crate::execution) captured: BTreeMap<u64, Vec<u8>>,
     /// The error replies of faults, by their connections' numbers, once the run has ended.
-    pub(in crate::execution) answers: node::Map<usize, kernel::Answer>,
+    pub(in crate::execution) answers: BTreeMap<usize, kernel::Answer>,
     /// The bytes of the sends and the writes that may be JSON.
     pub(in crate::execution) json: Vec<(Carrier, Vec<u8>)>,
     /// The total size of the bytes offered to `keep_json`, including those that it dropped.

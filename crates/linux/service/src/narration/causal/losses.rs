@@ -5,7 +5,6 @@
 
 use super::logs::is_error;
 use super::{Chooser, Reason};
-use history::sort::SortIndirectly as _;
 use world::parts::Tag;
 
 /// The maximum number of rereads shown.
@@ -72,7 +71,7 @@ impl<'a> Chooser<'a> {
             }
         }
 
-        rereads.sort_dyn_by(|one, other| other.cmp(one));
+        rereads.sort_by(|one, other| other.cmp(one));
         let is_any_named = rereads.iter().any(|reread| reread.is_named);
         rereads.truncate(if is_any_named { MAX_REREADS_IF_NAMED } else { MAX_REREADS });
         rereads

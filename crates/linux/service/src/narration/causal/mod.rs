@@ -32,7 +32,6 @@ use super::exchanges::{self, Placed};
 use super::without_digits;
 use explorer::engine::{Meaning, Traced};
 use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, Row};
-use history::sort::SortIndirectly as _;
 use std::collections::BTreeMap;
 use world::parts::Tag;
 use world::{EventKind, Fault, Origin, TraceEvent};
@@ -178,7 +177,7 @@ impl<'a> Chooser<'a> {
             let is_invoke = |line: &Line| events[line.event].what == EventKind::Invoke;
             all.retain(|(line, _)| line.at < end || line.at == end && !is_invoke(line));
         }
-        all.sort_dyn_by_key(|(line, _)| line.event);
+        all.sort_by_key(|(line, _)| line.event);
 
         let (lines, placed) = all.into_iter().unzip();
         Self {

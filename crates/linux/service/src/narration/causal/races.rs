@@ -13,7 +13,6 @@ use super::decoded::Interest;
 use super::{Chooser, Reason};
 use crate::narration::exchanges::Placed;
 use explorer::engine::Intent;
-use history::sort::SortIndirectly as _;
 use std::collections::BTreeMap;
 use world::EventKind;
 
@@ -97,7 +96,7 @@ impl<'a> Chooser<'a> {
 
         let differs = |access: &&Access<'_>| access.placed.exchange.differs_from_serial;
         let mut objects = Vec::from_iter(by_object.into_values());
-        objects.sort_dyn_by_key(|object| (!object.iter().any(differs), object.len()));
+        objects.sort_by_key(|object| (!object.iter().any(differs), object.len()));
 
         let differing = objects
             .iter()

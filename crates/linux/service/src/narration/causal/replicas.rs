@@ -7,7 +7,6 @@
 use super::{Chooser, Reason, is_operation};
 use crate::narration::without_digits;
 use explorer::story::parts::FxHashSet;
-use history::sort::SortIndirectly as _;
 use world::EventKind;
 use world::parts::Tag;
 
@@ -80,7 +79,7 @@ impl Chooser<'_> {
             self.add_cited_servers();
         }
 
-        candidates.sort_dyn_by(Ord::cmp);
+        candidates.sort();
         let mut counts = vec![0; faults + 1];
         candidates.retain(|candidate| {
             counts[candidate.faults] += 1;

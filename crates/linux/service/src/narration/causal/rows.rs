@@ -8,7 +8,6 @@ use super::{Chooser, Reason, is_operation};
 use crate::narration::exchanges::{Chosen, add_replies};
 use explorer::story::parts::{FxHashMap, LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH, clip};
 use explorer::story::plural;
-use history::sort::SortIndirectly as _;
 use world::EventKind;
 use world::parts::Tag;
 
@@ -89,7 +88,7 @@ impl Chooser<'_> {
             }
         }
 
-        units.sort_dyn_by(Ord::cmp);
+        units.sort();
         units
     }
 

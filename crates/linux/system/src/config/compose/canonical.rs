@@ -49,41 +49,43 @@ pub(crate) fn read(
     for file in files {
         std::fs::metadata(file).map_err(|error| unreadable(file, error))?;
     }
+    let env_file = text_of(&first.with_file_name(".env"))?;
     let (json, warnings) = match files {
         [file] if file.extension().is_some_and(|extension| extension == "json") => {
             (std::fs::read(file).map_err(|error| unreadable(file, error))?, Vec::new())
         }
         _ => convert(files, passed, flags).map_err(|why| {
-            let all = find_secrets(files, &Value::Null).into_iter().chain(passed.clone());
+            let all =
+                find_secrets(files, &env_file, &Value::Null).into_iter().chain(passed.clone());
             all.filter(|variable| variable.1.len() >= 6)
                 .fold(why, |why, (name, value)| why.replace(&value, &format!("${name}")))
         })?,
     };
-    let text = history::text::decode(json);
-    let mut document: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+    let text = history::text::from_bytes(json).map_err(|error| unreadable(first, error))?;
+    let mut document: Value = serde_json::from_str(&text)
         .map_err(|error| format!("this is not the JSON of `docker compose config`: {error}"))?;
     if document["services"].as_object().is_none_or(|services| services.is_empty()) {
         return Err("the Compose file has no services".to_owned());
     }
     unescape(&mut document);
     let directory = std::path::absolute(first).map_err(|error| unreadable(first, error))?;
-    let secrets = find_secrets(files, &document);
+    let secrets = find_secrets(files, &env_file, &document);
     let directory = directory.with_file_name("");
     super::mounts::spell_out(&mut document["services"], &directory);
-    let dotenv = dotenv(&directory, &document, passed);
+    let dotenv = dotenv(&env_file, &directory, &document, passed);
     Ok(Config { document, directory, warnings, dotenv, secrets })
 }
 
 /// Returns the variables of a project's `.env`. Those that become secrets or configs must be exact,
 /// and the canonical form lacks them. So Compose is asked for each with an escape or a reference.
 fn dotenv(
+    text: &str,
     directory: &Path,
     document: &Value,
     passed: &BTreeMap<String, String>,
 ) -> BTreeMap<String, String> {
-    let text = text_of(&directory.join(".env"));
-    let written = BTreeMap::from_iter(secrets::assignments(&text));
-    let mut variables = secrets::dotenv(&text);
+    let written = BTreeMap::from_iter(secrets::assignments(text));
+    let mut variables = secrets::dotenv(text);
 
     let tables = ["secrets", "configs"].into_iter().filter_map(|kind| document[kind].as_object());
     for name in tables.flatten().filter_map(|(_, entry)| entry["environment"].as_str()) {
@@ -131,13 +133,12 @@ fn command(tool: &[&str], passed: &BTreeMap<String, String>) -> Command {
 
 /// Returns the secrets in `.env` and in the services' variables. The canonical form does not say
 /// which variables are from an `env_file`, so only the values that the files spell out are public.
-fn find_secrets(files: &[PathBuf], document: &Value) -> Vec<(String, String)> {
-    let public: String = files.iter().map(|path| text_of(path)).collect();
-    let dotenv = text_of(&files[0].with_file_name(".env"));
+fn find_secrets(files: &[PathBuf], env_file: &str, document: &Value) -> Vec<(String, String)> {
+    let public: String = files.iter().flat_map(|path| text_of(path)).collect();
     let services = document["services"].as_object().into_iter().flat_map(|all| all.values());
     let variables = services.filter_map(|service| service["environment"].as_object()).flatten();
     let variables = variables.filter_map(|(name, value)| Some((&**name, value.as_str()?)));
-    let all = variables.chain(BTreeMap::from_iter(secrets::assignments(&dotenv)));
+    let all = variables.chain(BTreeMap::from_iter(secrets::assignments(env_file)));
     let mut all: Vec<_> = all.flat_map(|(name, value)| secrets::of_variable(name, value)).collect();
     all.retain(|(_, value)| !public.contains(value));
     all.sort();

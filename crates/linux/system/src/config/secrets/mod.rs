@@ -39,15 +39,19 @@ const SETTING_ENDS: [&str; 7] =
     ["_URL", "_URI", "_ENDPOINT", "_PREFIX", "_HEADER", "_TTL", "_TIMEOUT"];
 
 /// Returns the text of a file, which is empty if the file cannot be read.
-pub(crate) fn text_of(path: &Path) -> String {
-    history::text::decode(std::fs::read(path).unwrap_or_default())
+///
+/// # Errors
+/// If it is not text. A program might still read its secrets, and they would not be masked.
+pub(crate) fn text_of(path: &Path) -> Result<String, String> {
+    history::text::from_bytes(std::fs::read(path).unwrap_or_default())
+        .map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// Returns the variables of an env file, with their escapes and references replaced. A line that
 /// dotenvy rejects, such as `A=two words`, counts as it is written.
 pub(crate) fn dotenv(text: &str) -> BTreeMap<String, String> {
     let written = assignments(text).into_iter().map(|(name, value)| (name.into(), value.into()));
-    let parsed = dotenvy::from_read_iter(text.trim_start_matches('\u{feff}').as_bytes());
+    let parsed = dotenvy::from_read_iter(text.as_bytes());
     written.chain(parsed.flatten()).collect()
 }
 

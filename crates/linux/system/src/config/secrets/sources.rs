@@ -36,9 +36,9 @@ fn in_files_and_listed_values(system: &System) -> Vec<(String, String)> {
 }
 
 /// Returns the secrets that the file does not list.
-pub(crate) fn search(system: &System) -> Vec<(String, String)> {
+pub(crate) fn search(system: &System) -> Result<Vec<(String, String)>, String> {
     let mut found = Vec::new();
-    for (name, value) in variables(system) {
+    for (name, value) in variables(system)? {
         found.extend(in_variable(&name, &value));
     }
 
@@ -51,7 +51,7 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
     // A word that the test spells out, such as the password `postgres`, protects nothing, and
     // masking it would garble reports.
     let mut public = system.text.clone();
-    public.extend(compose_files(&system.file).map(|path| text_of(Path::new(path))));
+    public.extend(compose_files(&system.file).flat_map(|path| text_of(Path::new(path))));
     found.retain(|(_, secret)| !is_word(secret) || !public.contains(secret));
 
     // Skip values that are masked already, so that each has one name.
@@ -64,7 +64,7 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
             secrets.push((name, secret));
         }
     }
-    secrets
+    Ok(secrets)
 }
 
 /// Returns the secrets in the strings of a `tribunal.toml`.
@@ -101,12 +101,14 @@ pub(crate) fn mask_error(text: &str, part: &str) -> String {
 /// Returns the secrets among the variables of `tribunal test -- COMMAND`, and in the env files of
 /// its directory. Such a test has no list of secrets, so a value that looks like a generated token
 /// is masked whatever its variable is called.
-pub(crate) fn of_environment(variables: &BTreeMap<OsString, OsString>) -> Vec<(String, String)> {
+pub(crate) fn of_environment(
+    variables: &BTreeMap<OsString, OsString>,
+) -> Result<Vec<(String, String)>, String> {
     let text = |text: &OsString| text.to_string_lossy().into_owned();
     let mut all = Vec::from_iter(variables.iter().map(|(name, value)| (text(name), text(value))));
     let paths = std::fs::read_dir(".").into_iter().flatten().flatten().map(|entry| entry.path());
     for path in BTreeSet::from_iter(paths.filter(|path| is_env_file(path))) {
-        all.extend(dotenv(&text_of(&path)));
+        all.extend(dotenv(&text_of(&path)?));
     }
 
     // A path only says where a secret is, and may have a hash, as in Nix's store.
@@ -121,7 +123,7 @@ pub(crate) fn of_environment(variables: &BTreeMap<OsString, OsString>) -> Vec<(S
         found.extend(words.filter(|word| is_token(word)).map(|word| (name.clone(), word.into())));
     }
     found.dedup();
-    found
+    Ok(found)
 }
 
 /// Returns the secrets in a variable. An ordinary setting whose name merely suggests a secret, such
@@ -140,13 +142,13 @@ fn compose_files(file: &File) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the names and values of all variables that a program may get.
-fn variables(system: &System) -> Vec<(String, String)> {
+fn variables(system: &System) -> Result<Vec<(String, String)>, String> {
     let mut all = Vec::from_iter(system.passed.clone());
     all.extend(system.composed.secrets.clone());
 
     for path in env_files(system) {
         // Loaders disagree about `$` and `\`, so a value also counts as it is written.
-        let text = text_of(&path);
+        let text = text_of(&path)?;
         all.extend(dotenv(&text));
         all.extend(assignments(&text).into_iter().map(|(name, value)| (name.into(), value.into())));
     }
@@ -162,7 +164,7 @@ fn variables(system: &System) -> Vec<(String, String)> {
             all.extend(value.as_str().map(|value| (name.clone(), value.to_owned())));
         }
     }
-    all
+    Ok(all)
 }
 
 /// Returns the env files beside the file, and along each relative path that it mentions. For

@@ -2,7 +2,7 @@
 
 use crate::run::measure::Sample;
 use crate::run::pending::Pending;
-use node::Map;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The polling interval, in virtual time. An item that starts and ends between two polls is missed.
@@ -14,7 +14,7 @@ pub(super) struct Monitor {
     /// The time of the next poll.
     next: u64,
     /// When each item was first seen.
-    pending: Map<Pending, u64>,
+    pending: BTreeMap<Pending, u64>,
     samples: Vec<Sample>,
 }
 

@@ -1,7 +1,6 @@
 //! Records each node's state and log after every step, for the HTML page that shows a run.
 
 use crate::run::look::Seen;
-use history::sort::SortIndirectly as _;
 use node::{Node, NodeId};
 use std::sync::{Mutex, PoisonError};
 use world::parts::texts;
@@ -74,7 +73,7 @@ impl<'a> StateRecorder<'a> {
 fn touched(events: &[TraceEvent], changed: Option<NodeId>) -> Vec<NodeId> {
     let mut nodes: Vec<NodeId> = events.iter().map(|event| event.node).collect();
     nodes.extend(changed);
-    nodes.sort_dyn_by(Ord::cmp);
+    nodes.sort();
     nodes.dedup();
     nodes
 }

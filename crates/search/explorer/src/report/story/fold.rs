@@ -7,7 +7,6 @@
 
 use super::merge::join;
 use super::model::{Line, Rank, Row};
-use history::sort::SortIndirectly as _;
 use std::ops::Range;
 
 /// The maximum number of names in a summary.
@@ -64,7 +63,7 @@ fn fold(lines: &[Line], most: usize, summary: Summary) -> Vec<Row> {
     let decisive = count_up_to(lines, Rank::Decisive);
 
     let mut best: Vec<usize> = (0..lines.len()).collect();
-    best.sort_dyn_by_key(|index| (lines[*index].rank, usize::MAX - index));
+    best.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
     best.truncate(count_up_to(lines, worst_rank).min(most).max(decisive));
     let mut kept = vec![false; lines.len()];
     for index in &best {
@@ -118,7 +117,7 @@ fn grow_for_writes(lines: &[Line], most: usize) -> usize {
 fn show_short_gaps(lines: &[Line], kept: &mut [bool], most: usize) {
     let mut gaps = gaps(kept);
     gaps.retain(|gap| gap.len() == 1 || count_up_to(&lines[gap.clone()], Rank::Minor) > 0);
-    gaps.sort_dyn_by_key(Range::len);
+    gaps.sort_by_key(Range::len);
 
     let mut spare_rows = most.saturating_sub(count_rows(kept, Summary::PerGap));
     for gap in gaps {

@@ -5,7 +5,6 @@
 use super::legend::mentions;
 use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
 use super::words::{clip, servers, time};
-use history::sort::SortIndirectly as _;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
@@ -163,7 +162,7 @@ impl Layout<'_> {
         let mut nodes = Vec::from_iter(self.machine_lines().map(|line| line.node));
         // Put the clients' columns first, although their ids come after the servers'.
         let servers = servers(self.names);
-        nodes.sort_dyn_by_key(|node| (*node < servers, *node));
+        nodes.sort_by_key(|node| (*node < servers, *node));
         nodes.dedup();
 
         let width = (TEXT_WIDTH / nodes.len().max(1)).clamp(MIN_COLUMN_WIDTH, MAX_COLUMN_WIDTH);

@@ -10,9 +10,9 @@
 
 use super::model::{Line, Rank};
 use crate::run::outcome::Record;
-use history::sort::SortIndirectly as _;
-use node::{NodeId, Set};
+use node::NodeId;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeSet;
 use world::parts::{Tag, fault_word, nanos, split_history};
 use world::{Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
@@ -53,7 +53,7 @@ pub struct Narrator<'a> {
     /// The calls that the verdict cites.
     cited: FxHashSet<Option<Origin>>,
     /// The ids of the faults that already have a line.
-    injected: Set<u32>,
+    injected: BTreeSet<u32>,
     /// The faults of open calls that are still to come, earliest first.
     client_faults: Vec<ClientFault<'a>>,
     /// The calls that a fault has sent again, and whose copy has not arrived yet.
@@ -276,7 +276,7 @@ impl<'a> Narrator<'a> {
                 self.client_faults.push(ClientFault { at, invoke: event, kind });
             }
         }
-        self.client_faults.sort_dyn_by_key(|fault| fault.at);
+        self.client_faults.sort_by_key(|fault| fault.at);
     }
 
     /// Adds the line of an operation's end.

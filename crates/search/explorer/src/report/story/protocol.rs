@@ -8,8 +8,9 @@ use super::lines::{Narrator, is_initial_write, narrated_events};
 use super::model::{Line, Rank};
 use super::terse::{terse, terse_detail};
 use crate::run::outcome::{Record, address};
-use node::{Map, NodeId};
+use node::NodeId;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::parts::{CORRUPT, LOST, nanos};
 use world::{Address, EventKind, Fault, Kind, Origin, Place, TraceEvent};
@@ -26,7 +27,7 @@ pub(super) fn lines(
         faults: faults.iter().collect(),
         message_faults: message_faults(record, faults),
         first_targets: first_targets(&record.events),
-        injections: Map::new(),
+        injections: BTreeMap::new(),
         requests: FxHashSet::default(),
     };
 
@@ -46,14 +47,17 @@ struct MessageFaults<'a> {
 }
 
 /// Collects the message faults that the case lists, and those that were drawn during the run.
-fn message_faults<'a>(record: &'a Record, faults: &'a [Fault]) -> Map<Address, MessageFaults<'a>> {
+fn message_faults<'a>(
+    record: &'a Record,
+    faults: &'a [Fault],
+) -> BTreeMap<Address, MessageFaults<'a>> {
     let listed = faults.iter().filter_map(|fault| match &fault.place {
         Place::Message(address) => Some((address, &fault.kind)),
         _ => None,
     });
     let drawn = record.drawn.iter().map(|drawn| (&drawn.address, &drawn.kind));
 
-    let mut all = Map::<Address, MessageFaults<'_>>::new();
+    let mut all = BTreeMap::<Address, MessageFaults<'_>>::new();
     for (address, kind) in listed.chain(drawn) {
         let kinds = &mut all.entry(*address).or_default().kinds;
         if !kinds.contains(&kind) {
@@ -110,10 +114,10 @@ impl Injection<'_> {
 struct ProtocolLines<'a> {
     narrator: Narrator<'a>,
     faults: Vec<&'a Fault>,
-    message_faults: Map<Address, MessageFaults<'a>>,
+    message_faults: BTreeMap<Address, MessageFaults<'a>>,
     first_targets: FxHashMap<Origin, NodeId>,
     /// The case's faults that have been injected so far, by id.
-    injections: Map<u32, Injection<'a>>,
+    injections: BTreeMap<u32, Injection<'a>>,
     /// The calls that each node has received.
     requests: FxHashSet<(Origin, NodeId)>,
 }

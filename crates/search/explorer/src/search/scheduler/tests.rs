@@ -13,9 +13,10 @@ use crate::search::workload::Pool;
 use crate::search::{Search, Tried, scheduled};
 use checkers::Verdict;
 use history::Outcome;
-use node::{Cx, Map, Node, NodeId, RequestId, Set};
+use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::{FaultKind, Faults, Kind, Place, Seed};
 
@@ -43,9 +44,9 @@ struct Paxos {
     me: NodeId,
     nodes: u16,
     state: State,
-    waiting: Map<RequestId, u8>,
-    promises: Map<NodeId, Option<(Ballot, u8)>>,
-    proposal: Option<(u8, Set<NodeId>)>,
+    waiting: BTreeMap<RequestId, u8>,
+    promises: BTreeMap<NodeId, Option<(Ballot, u8)>>,
+    proposal: Option<(u8, BTreeSet<NodeId>)>,
 }
 
 impl Paxos {
@@ -55,7 +56,7 @@ impl Paxos {
 
     fn prepare(&mut self, cx: &mut Cx<Self>) {
         self.state.round = self.state.round.max(self.state.promised.0) + 1;
-        (self.promises, self.proposal) = (Map::new(), None);
+        (self.promises, self.proposal) = (BTreeMap::new(), None);
         cx.force(self.state);
         cx.set_timer(Duration::from_millis(150 + 40 * u64::from(self.me.0)), ());
         self.broadcast(&Msg::Prepare((self.state.round, self.me.0)), cx);
@@ -104,7 +105,7 @@ impl Node for Paxos {
                 if self.promises.len() >= quorum && self.proposal.is_none() {
                     let value =
                         self.promises.values().flatten().max().map_or(wanted, |promise| promise.1);
-                    self.proposal = Some((value, Set::new()));
+                    self.proposal = Some((value, BTreeSet::new()));
                     self.broadcast(&Msg::Accept(ballot, value), cx);
                 }
             }
@@ -153,7 +154,7 @@ impl Scenario for Agreement {
             Outcome::Ok(value) => Some(*value),
             _ => None,
         });
-        match chosen.collect::<Set<u8>>().len() {
+        match chosen.collect::<BTreeSet<u8>>().len() {
             0 | 1 => Verdict::Holds,
             _ => Verdict::violated("paxos", "agreement", "two values were chosen"),
         }

@@ -6,7 +6,8 @@ use super::places::{self, Places, Position, Silent, Site};
 use super::{Schedule, Tree};
 use crate::generate::MAX_DELAY;
 use crate::search::space::free_id;
-use node::{EffectKind, Map, NodeId, Set};
+use node::{EffectKind, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::fault::Direction;
 use world::parts::{disk_dice, records_lost};
@@ -306,7 +307,7 @@ impl List<'_> {
             _ => return self.add(position, place, kind),
         };
         let case = &self.parent.case;
-        let mut seen = Set::new();
+        let mut seen = BTreeSet::new();
         if kind.kind() == FaultKind::PowerLoss && self.is_covered_by(FaultKind::Crash) {
             // A power loss that loses nothing is a crash.
             seen.insert(Some(0));
@@ -334,7 +335,7 @@ impl List<'_> {
     fn delays_past_inputs(&self, outline: &Outline, sent: &Sent, start: u64) -> Vec<Duration> {
         // The margin halves with each deviation, so that a later deviation still fits in between.
         let margin = 1 << (MOST_DEVIATIONS - 1 - self.parent.case.faults.len());
-        let (mut delays, mut repeats) = (Vec::new(), Map::new());
+        let (mut delays, mut repeats) = (Vec::new(), BTreeMap::new());
         let inputs = outline.inputs.iter();
         for input in
             inputs.filter(|input| input.node == sent.address.to && input.at >= sent.arrives)

@@ -2,7 +2,8 @@
 //! messages, and the ends of handlers that have no effect.
 
 use super::limits::{MOST_EFFECTS, REPEATS};
-use node::{EffectKind, Map, NodeId, Set};
+use node::{EffectKind, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use world::fault::EffectPattern;
 use world::{Acted, Edge, Handled, Origin, Outline, Place, Sent};
@@ -117,7 +118,7 @@ impl Places {
     pub(super) fn of(outline: &Outline, nodes: usize) -> Self {
         let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);
         let (mut unsynced, mut visible) = (vec![0; nodes], 0);
-        let (mut calls, mut repeats) = (Set::new(), Map::new());
+        let (mut calls, mut repeats) = (BTreeSet::new(), BTreeMap::new());
         let mut is_repeated = |origin, event| {
             if let Origin::Call(call) = origin {
                 if calls.insert(call) {

@@ -9,8 +9,7 @@ use super::deviations::{self, BASIC_KINDS, Deviation, KINDS};
 use super::equivalence::Expanded;
 use super::limits::MOST_DEVIATIONS;
 use super::{Cursor, Swept, Tree};
-use history::sort::SortIndirectly as _;
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use world::{FaultKind, Place};
 
@@ -52,7 +51,7 @@ pub(super) struct Plan {
     passes: Vec<Pass>,
     expanded: Expanded,
     /// For each kind, the number of schedules whose only deviation is of that kind.
-    singles: Map<FaultKind, u64>,
+    singles: BTreeMap<FaultKind, u64>,
     /// The number of effects, and the number of messages, at which a first deviation is placed.
     places: (u64, u64),
 }
@@ -62,7 +61,8 @@ impl Plan {
     pub(super) fn new(tree: Tree<'_>) -> Self {
         let cases = tree.workloads.len() as u64;
         let mut plan = Self { cases, finished: vec![(cases, Vec::new())], ..Self::default() };
-        let (mut effects, mut messages, cursor) = (Set::new(), Set::new(), &mut Cursor::default());
+        let (mut effects, mut messages, cursor) =
+            (BTreeSet::new(), BTreeSet::new(), &mut Cursor::default());
         while plan.depth_ends.len() < 2 {
             let Some((workload, deviations)) = plan.step(tree, cursor) else { continue };
             for Deviation { place, kind, .. } in deviations {
@@ -136,7 +136,7 @@ impl Plan {
             }
             start = end;
         }
-        passes.sort_dyn_by_key(|pass| {
+        passes.sort_by_key(|pass| {
             let costs = pass.before.iter().chain([&pass.kind]).map(|kind| self.cost(*kind));
             costs.fold(1, u64::saturating_mul)
         });

@@ -9,7 +9,7 @@ use crate::generate::{Choices, MAX_DELAY, SeededChoices};
 use crate::run::shape::after_heal;
 use crate::search::space::Space;
 use crate::search::workload::hot_key;
-use node::Set;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use world::{Observed, Outline, Seed};
 
@@ -74,10 +74,10 @@ pub(super) fn choose(runner: Runner<'_>, space: &Space<'_>, campaign: u64) -> Ve
 fn score(runner: Runner<'_>, space: &Space<'_>, case: &AnyCase, counts_reads: bool) -> [usize; 3] {
     let ends = |outline: Outline| outline.history.into_iter().filter(|event| event.ends.is_some());
     let outline = runner.sketch(case).1;
-    let types: Set<_> =
+    let types: BTreeSet<_> =
         outline.effects.iter().map(|effect| (effect.kind as u8, effect.variant)).collect();
     let results: Vec<Observed> = ends(outline).collect();
-    let mut counted = Set::new();
+    let mut counted = BTreeSet::new();
     for left_out in 0..case.calls.len().saturating_sub(1) {
         let mut fewer = case.clone();
         let id = fewer.calls.remove(left_out).id;
