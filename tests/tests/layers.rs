@@ -96,7 +96,7 @@ fn service_is_layered() {
         "kinds",
         "lifecycle",
         "recording",
-        "options",
+        "test",
         "sequence",
         "container",
         "workload",
@@ -163,12 +163,7 @@ fn explorer_is_layered() {
         "run", "case", "generate", "search", "shrink", "campaign", "report", "triage", "any",
         "page", "subject", "engines", "erasure",
     ];
-    let forced = [
-        ("campaign/shard.rs", "any"),
-        ("case/erased.rs", "engines"),
-        ("generate/mod.rs", "search"),
-        ("run/engine.rs", "any"),
-    ];
+    let forced = [("case/protocol.rs", "engines"), ("generate/mod.rs", "search")];
     assert_layered("search/explorer", &layers, &forced);
 }
 

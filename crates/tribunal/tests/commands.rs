@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-use tribunal::__private::{Options, Test, conclude, run_sweep, run_trial};
+use tribunal::__private::{Attribute, BodyKind, conclude, run_sweep, run_trial};
 use tribunal::prelude::*;
 use tribunal::store::{Batch, KeyValue, Sweep};
 use tribunal::{Client, Trial};
@@ -157,21 +157,17 @@ impl KeyValue for Files {
 
 /// Acts as the package's test.
 fn play_test(subject: &str, package: &'static str) {
-    let test = Test {
-        name: NAME,
-        manifest: package,
+    let test = Attribute {
         seeds: 50,
         calls: 4,
         deadline_s: 300,
         faults: "crash",
-        repros: "tests/repros",
-        violated: false,
-        shrink: true,
+        ..Attribute::new(NAME, package, BodyKind::Trial)
     };
     let sweep = Sweep::key_value::<Files>().max_batch(1).batches(3).io_errors(false);
     conclude(match subject {
-        "service" => run_trial(&test, &Options::default(), service),
-        "program" => run_trial(&test, &Options::default(), program),
+        "service" => run_trial(&test, service),
+        "program" => run_trial(&test, program),
         _ => run_sweep(NAME, package.as_ref(), &sweep),
     });
 }

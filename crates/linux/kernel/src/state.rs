@@ -71,7 +71,7 @@ pub struct Config {
     /// The unmodeled calls that are to fail instead of ending the simulation, each with the name of
     /// its error. A call is given by its name, or by the text with which a [`Halt`](crate::Halt)
     /// describes its unmodeled part.
-    pub unsimulated: &'static [(&'static str, &'static str)],
+    pub unsimulated: Vec<(String, String)>,
 }
 
 /// The whole state of a simulation.
@@ -92,7 +92,7 @@ pub(crate) struct Kernel {
     pub(crate) excerpts: Excerpts,
     pub(crate) uses: Uses,
     /// A description of each use of [`Config::unsimulated`].
-    pub(crate) assumptions: BTreeSet<(String, &'static str)>,
+    pub(crate) assumptions: BTreeSet<(String, String)>,
     pub(crate) triggers: Triggers,
     pub(crate) watch: Watch,
     /// The processes that have exited, with their status if it is known.

@@ -1,11 +1,12 @@
 //! Defines a job, which is a case as a fork server receives it, and the server's connection to the
 //! engine.
 
-use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Reply, Request, Snapshots};
 use crate::scenario::ServiceCase;
+use crate::test::Test;
 use process_pool::child::Host;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a case's process may take after its deadline, to collect stacks or source lines.
@@ -22,7 +23,7 @@ const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
 #[derive(Clone)]
 pub(crate) struct Job {
     pub(crate) case: ServiceCase,
-    pub(crate) options: Options,
+    pub(crate) test: Arc<Test>,
     pub(crate) course: Course,
     pub(crate) attempt: Attempt,
     pub(crate) detail: Detail,
@@ -34,7 +35,7 @@ pub(crate) struct Job {
 /// and the newest of them that is alive serves the next request.
 pub(crate) struct Server {
     pub(crate) host: Host,
-    pub(crate) options: Options,
+    pub(crate) test: Arc<Test>,
 }
 
 impl Server {
@@ -42,7 +43,7 @@ impl Server {
     pub(crate) fn receive(&self) -> Option<(Job, Request)> {
         // A broken connection counts as a hang-up.
         let (request, _) = self.host.receive::<Request>().ok()??;
-        Some((Job::new(self.options, &request), request))
+        Some((Job::new(self.test.clone(), &request), request))
     }
 
     /// Waits for the next job of a snapshot. Returns `None` once the engine has hung up.
@@ -61,7 +62,7 @@ impl Server {
 
 impl Job {
     /// Creates the job for a request, with a time limit that suits its case.
-    fn new(options: Options, request: &Request) -> Self {
+    fn new(test: Arc<Test>, request: &Request) -> Self {
         let Request { course, detail, snapshots, .. } = *request;
         let case = request.case.clone();
         let attempt = request.attempt.clone();
@@ -81,6 +82,6 @@ impl Job {
         // Allow extra time to collect stacks, because a timeout would make the failure look flaky.
         let extra = if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
         let deadline = Some(deadline.saturating_add(extra));
-        Self { case, options, course, attempt, detail, deadline, snapshots }
+        Self { case, test, course, attempt, detail, deadline, snapshots }
     }
 }

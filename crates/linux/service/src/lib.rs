@@ -45,7 +45,6 @@ mod job;
 mod kinds;
 pub mod lifecycle;
 mod narration;
-mod options;
 mod protocol;
 mod real_servers;
 pub mod recording;
@@ -54,6 +53,7 @@ pub mod scenario;
 mod scripted;
 mod sequence;
 mod subject;
+mod test;
 mod workload;
 
 /// The type-erased form in which cases store a test's operations.
@@ -67,13 +67,13 @@ pub use engine::requests::judging;
 pub use engine::{
     Limits, Processes, Service, answer, build_id, inspect, prepare, run_in_process, start,
 };
-pub use execution::{exit, prepare_process};
+pub use execution::{exit, hide_secrets, prepare_process};
 pub use kinds::{ALL_KINDS, DESTRUCTIVE, KINDS, NAME, NAME_FAULTS, REPEATS, kinds};
-pub use options::{ClientKind, Options, configure};
 pub use protocol::Prepared;
 pub use scripted::Script;
 pub use sequence::sequence;
 pub use subject::search;
+pub use test::{BodyKind, Environment, Machines, Programs, Rules, Rust, Test, Times, WorkloadKind};
 pub use tokio::runtime::Builder as RuntimeBuilder;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
 pub use workload::{MemberChange, Request};

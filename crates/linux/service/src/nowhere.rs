@@ -2,11 +2,11 @@
 
 use crate::container::Container;
 use crate::job::{Job, Server};
-use crate::options::Options;
 use crate::protocol::ImageName;
 use crate::protocol::{Ran, Shown};
 use crate::scenario::Service;
 use crate::scenario::vary::Varied;
+use crate::test::Test;
 use crate::workload::{Answered, Change, ChangeKind, Life, Lines, Workload};
 use crate::workload::{Errand, Failure, LinkAction, MachineAction};
 use checkers::Verdict;
@@ -30,7 +30,10 @@ const WHY: &str = "service tests need Linux with glibc: use a container";
 pub use std::process::exit;
 
 /// Does nothing.
-pub fn prepare_process(_: &str, _: &Path, _: &[*const ()]) -> Result<(), String> {
+pub fn hide_secrets(_: &Test) {}
+
+/// Does nothing.
+pub fn prepare_process(_: &Test, _: &Path, _: &[*const ()]) -> Result<(), String> {
     Ok(())
 }
 
@@ -38,7 +41,7 @@ pub(crate) fn capture_logs() {}
 
 pub(crate) fn hide_outputs(_: Vec<PathBuf>) {}
 
-pub(crate) fn mask_saved_case(_: &Options, text: &str) -> String {
+pub(crate) fn mask_saved_case(_: &Test, text: &str) -> String {
     text.to_owned()
 }
 
@@ -120,9 +123,8 @@ pub(crate) fn fork_each(_: impl Fn() -> bool) -> std::io::Result<ExitStatus> {
 }
 
 pub(crate) fn declare(
-    _: &str,
     _: Body<'_>,
-    _: Options,
+    _: Test,
     _: Option<Duration>,
     _: Option<&str>,
 ) -> Result<Service, String> {

@@ -3,10 +3,10 @@
 use crate::evidence::Evidence;
 use crate::evidence::liveness::{Excused, Liveness};
 use crate::evidence::recovery::{Controls, Observed};
-use crate::options::Varied;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use crate::scenario::{FirstRun, ServiceCase};
+use crate::test::Varied;
 use explorer::engine::{Brief, Exchange, Scheduled};
 use explorer::{Outcome, Record};
 use history::requests::{Entry, Serial};
@@ -184,20 +184,18 @@ pub(super) enum Opening {
     /// disks, if any, the id of each container image, and the date at which a prepared system
     /// resumes.
     Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>, Option<u64>),
-    /// Asks only for the recording of the journey with this name. The rest is as for `Serve`.
+    /// Asks only for the recording of the test's journey. The rest is as for `Serve`.
     Record {
-        name: String,
         disks: Option<(Vec<String>, PathBuf)>,
         images: Vec<(ImageName, String)>,
         resumes_at: Option<u64>,
     },
-    /// Asks only for the [`Prepared`] disks of the test with this name.
+    /// Asks only for the [`Prepared`] disks.
     Prepare {
-        name: String,
         images: Vec<(ImageName, String)>,
         deadline: Option<Duration>,
         strace: Option<String>,
-        /// See `Options::prepared_values`.
+        /// See `Preparation::prepared_values`.
         values: Vec<usize>,
     },
 }

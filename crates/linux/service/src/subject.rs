@@ -92,8 +92,8 @@ impl Trials<'_> {
     }
 
     /// Combines a report and its evidence with the test's settings.
-    fn campaign<'b>(&self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
-        let Service { options, faults, groups, .. } = self.service;
+    fn campaign<'b>(&'b self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
+        let Service { test, faults, groups, .. } = self.service;
         let anywhere = if self.service.has_only_tester() { OWN_KINDS } else { SHARED_KINDS };
         let reach =
             |name: &String| (name.clone(), self.service.faults_on(name).and(faults.only(anywhere)));
@@ -103,7 +103,7 @@ impl Trials<'_> {
         Campaign {
             report,
             totals,
-            options: *options,
+            test,
             kinds: applicable_kinds(*faults, totals),
             reach,
             has_replicas,
@@ -147,7 +147,7 @@ impl Trials<'_> {
     /// Judges a whole campaign.
     fn conclude(&self, mut report: Report) -> Report {
         // No case runs a machine's setup, so only the first run can satisfy its assertions.
-        if self.service.options.client_kind.is_system() {
+        if self.service.test.awaits_startup() {
             for mark in &self.service.first_run.marks {
                 report.marks.entry(mark.clone()).or_insert(1);
             }
@@ -195,7 +195,7 @@ impl Trials<'_> {
 
     /// Returns a saved case without the test's secrets.
     fn masked(&self, case: &SavedCase) -> SavedCase {
-        let text = mask_saved_case(&self.service.options, &case.text);
+        let text = mask_saved_case(&self.service.test, &case.text);
         SavedCase { text, path: case.path.clone() }
     }
 }
@@ -248,7 +248,7 @@ impl Subject for Trials<'_> {
         self.service.ledger.start_shard();
         let (share, report) = explorer::explore_shard(self, &self.resolve(budget), shard, progress);
 
-        let inputs = ShardInputs::new(&self.service.options, &self.engine.files_read());
+        let inputs = ShardInputs::new(&self.service.test, &self.engine.files_read());
         let own = ShardResult { share, entries: self.service.ledger.take(), inputs: Some(inputs) };
         let result = serde_json::to_string(&own).map_err(|error| error.to_string())?;
         self.service.ledger.restore(own.entries);
@@ -270,7 +270,7 @@ impl Subject for Trials<'_> {
         if !inputs.is_empty() && inputs.len() < shards.len() {
             return Err(MIXED_BUILDS.to_owned());
         }
-        ShardInputs::check(&inputs, &self.service.options)?;
+        ShardInputs::check(&inputs, &self.service.test)?;
 
         self.service.ledger.restore(entries);
         let report = explorer::merge(self, &self.resolve(budget), &shares).map_err(|missing| {
@@ -360,7 +360,7 @@ impl Cases for Trials<'_> {
 
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
         let run = self.simulator().failing_run(&self.fitted(case))?;
-        let branch = |case: &_, at, seed| self.engine.branch(case, at, seed).verdict;
+        let branch = |case: &_, at, seed| self.engine.branch(&typed(case), at, seed).verdict;
         Ok(run.map(|run| narration::explain(run, &branch, self.has_slow_runs())))
     }
 

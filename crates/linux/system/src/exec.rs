@@ -37,14 +37,14 @@ pub(crate) struct Error {
 }
 
 /// Replays the case, runs the command, and returns its exit status.
-pub(crate) fn run(name: &str, system: &System, exec: &Exec) -> Result<i32, Error> {
+pub(crate) fn run(test: &service::Test, system: &System, exec: &Exec) -> Result<i32, Error> {
     let place = find(system, &exec.machine).map_err(|why| Error { code: BAD_USAGE, why })?;
     containers::load(system).map_err(|why| Error { code: BAD_INPUT, why })?;
 
     let deadline = system.file.deadline();
     let limits = Limits { deadline, loud: false, strace: None, unlisted_faults: None };
     let prepared =
-        prepared::obtain(name, system, &limits).map_err(|why| Error { code: CANNOT_RUN, why })?;
+        prepared::obtain(test, system, &limits).map_err(|why| Error { code: CANNOT_RUN, why })?;
 
     // A test's body can return only a verdict, so the command's result leaves it through a cell.
     let result = &OnceLock::new();
@@ -54,7 +54,7 @@ pub(crate) fn run(name: &str, system: &System, exec: &Exec) -> Result<i32, Error
         _ = result.set(target.inspect(trial).await);
         Verdict::Holds
     };
-    let verdict = service::inspect(name, &|trial| Box::pin(body(trial)), &exec.case, prepared)
+    let verdict = service::inspect(test, &|trial| Box::pin(body(trial)), &exec.case, prepared)
         .map_err(|why| Error { code: BAD_INPUT, why })?;
 
     exit_code(verdict, result.get())

@@ -111,10 +111,11 @@ fn encode(prepared: &Prepared, began: Duration) -> Option<String> {
 
 /// Returns the description and the bytes of a test's disks, or `None` if it has no step.
 pub(crate) fn obtain(
-    name: &str,
+    test: &service::Test,
     system: &System,
     limits: &Limits,
 ) -> Result<Option<(Prepared, Vec<u8>)>, String> {
+    let name = &test.name;
     let file = &system.file;
     if !file.prepare && !file.machines.values().any(GroupTable::has_steps) {
         return Ok(None);
@@ -132,7 +133,7 @@ pub(crate) fn obtain(
 
     test_runner::print(&format!("{name}: preparing the disks"));
     let began = UNIX_EPOCH.elapsed().unwrap_or_default();
-    let (prepared, disks) = service::prepare(name, Some(limits)).map_err(|why| {
+    let (prepared, disks) = service::prepare(test, Some(limits)).map_err(|why| {
         let needs_others =
             file.machines.values().any(|group| group.has_steps() && !group.after.is_empty());
         if needs_others { why + ALONE } else { why }

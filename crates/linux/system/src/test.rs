@@ -14,7 +14,7 @@ use crate::requests::journey::Journey;
 use crate::requests::journey_sweep::JourneySweep;
 use crate::requests::judge::SerialJudge;
 use crate::sweep::SystemSweep;
-use crate::{command, exec, maelstrom, options, prepared, reach, shell, workload};
+use crate::{command, exec, maelstrom, prepared, reach, settings, shell, workload};
 use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, Verdict, signature};
 use process_pool::command::TestCommand;
@@ -22,7 +22,7 @@ use process_pool::test_program::{ARGUMENT, Exec, Role};
 use service::Processes;
 use service::driver::Assertions;
 use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
-use service::{Limits, Options, Prepared, Service, Trial};
+use service::{Limits, Prepared, Service, Trial};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -58,8 +58,9 @@ pub fn play_role() {
     // current directory of its own.
     shell::project();
     let system = load::read(&name);
+    let test = system.as_ref().map(|system| settings::of(&name, system)).unwrap_or_default();
+    service::hide_secrets(&test);
     if let Ok(system) = &system {
-        service::configure(options::of(system));
         if let Some(root) = system.file.root.as_ref().and_then(|root| shell::root(root.get_ref())) {
             set_project_root(root.to_owned());
         }
@@ -69,15 +70,15 @@ pub fn play_role() {
         && let Some(json) = std::env::var_os(ARGUMENT)
         && let Some(exec) = json.to_str().and_then(|json| serde_json::from_str(json).ok())
     {
-        service::exit(run_exec(&name, system, &exec));
+        service::exit(run_exec(&test, system, &exec));
     }
-    test_runner::conclude(test_runner::run(&Test { name, system, outlook: Arc::default() }));
+    test_runner::conclude(test_runner::run(&Test { name, test, system, outlook: Arc::default() }));
 }
 
 /// Runs the command of `tribunal exec`, and returns the exit code.
-fn run_exec(name: &str, system: Result<System, Error>, exec: &Exec) -> i32 {
+fn run_exec(test: &service::Test, system: Result<System, Error>, exec: &Exec) -> i32 {
     let ended = match system {
-        Ok(system) => exec::run(name, &system, exec),
+        Ok(system) => exec::run(test, &system, exec),
         Err(error) => Err(exec::Error { code: exec::BAD_INPUT, why: error.to_string() }),
     };
     ended.unwrap_or_else(|exec::Error { code, why }| {
@@ -89,6 +90,7 @@ fn run_exec(name: &str, system: Result<System, Error>, exec: &Exec) -> i32 {
 /// One `tribunal.toml`, as the runner sees it.
 struct Test {
     name: String,
+    test: service::Test,
     /// A file that cannot be loaded is still a test, which fails with that error.
     system: Result<System, Error>,
     outlook: Arc<Outlook>,
@@ -120,8 +122,9 @@ impl Test {
             let seconds = tick * PROGRESS_INTERVAL.as_secs();
             test_runner::print(&format!("{name}: preparing, {seconds} s so far"));
         };
-        let disks = ticking(PROGRESS_INTERVAL, progress, || prepared::obtain(name, system, limits))
-            .map_err(|why| Error::NotStarted(format!("{name}: {}", masked(&why))))?;
+        let disks =
+            ticking(PROGRESS_INTERVAL, progress, || prepared::obtain(&self.test, system, limits))
+                .map_err(|why| Error::NotStarted(format!("{name}: {}", masked(&why))))?;
 
         for variable in disks.iter().flat_map(|(prepared, _)| &prepared.unvaried) {
             self.warn(&vary::warning(&system.file, variable));
@@ -239,8 +242,7 @@ impl test_runner::Test for Test {
 
         // A failure's signature is masked before it is compared with `ignore` and `expected`, so
         // those patterns are masked in the same way.
-        let options = self.system.as_ref().map(options::of).unwrap_or_default();
-        let mask = |pattern: &str| mask_signature(&options, pattern);
+        let mask = |pattern: &str| mask_signature(&self.test, pattern);
         let except = file.iter().flat_map(|file| &file.ignore).flat_map(|known| {
             let pattern = signature::pattern(known.signature.get_ref(), &known.condition());
             BTreeSet::from([mask(&pattern), pattern])
@@ -309,11 +311,10 @@ impl test_runner::Test for Test {
         let disks = self.prepare(system, &limits)?;
 
         // Make the first run, from which the service and its engine are derived.
-        let Options { requests, allow_unchecked, has_sweep, .. } = options::of(system);
-        let judge = requests.map(|requests| Arc::new(SerialJudge::new(requests, allow_unchecked)));
+        let judge = SerialJudge::of(&self.test).map(Arc::new);
         let first_run = || {
             let judge = judge.clone().map(|judge| judge as _);
-            service::start(name, &|trial| Box::pin(body(system, trial)), limits, disks, judge)
+            service::start(&self.test, &|trial| Box::pin(body(system, trial)), limits, disks, judge)
         };
         let (mut service, engine) =
             ticking(PROGRESS_INTERVAL, |tick| show_start(name, system, tick), first_run)?;
@@ -323,8 +324,8 @@ impl test_runner::Test for Test {
             && let Some(judge) = &judge
         {
             self.add_journey_sweep(&mut service, engine.clone(), judge.clone(), &budget);
-        } else if has_sweep {
-            let sweep = SystemSweep::new(engine.clone(), judge, service.options());
+        } else if self.test.has_sweep() {
+            let sweep = SystemSweep::new(engine.clone(), judge, service.test());
             service.sweep = Some(Box::new(sweep));
         }
         set_up(&mut service, system, chosen)?;
@@ -343,13 +344,13 @@ impl test_runner::Test for Test {
 
     fn serve_cases(&self) -> io::Result<()> {
         let system = self.system.as_ref().map_err(|error| io::Error::other(error.clone()))?;
-        service::answer(&|trial| Box::pin(body(system, trial)))
+        service::answer(&self.test, &|trial| Box::pin(body(system, trial)))
     }
 
     fn debug(&self, path: &Path) -> Result<Verdict, String> {
         let system = self.system.as_ref().map_err(Error::to_string)?;
         containers::load(system)?;
-        service::run_in_process(&self.name, &|trial| Box::pin(body(system, trial)), path)
+        service::run_in_process(&self.test, &|trial| Box::pin(body(system, trial)), path)
     }
 
     fn exit(&self) -> fn(i32) -> ! {

@@ -1,5 +1,5 @@
 //! The macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
-//! its package's details to `tribunal::service::test_with` or `tribunal::plain`.
+//! its package's details to `tribunal::__private`.
 
 mod faults;
 mod plain;
@@ -96,45 +96,23 @@ const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
                      disk, posix, io_errors, name_server, available_during, flavor, \
                      worker_threads, start_paused, shared_statics or features";
+/// The options that take a number.
+const NUMBERS: [&str; 3] = ["seeds", "calls", "deadline_s"];
 const LISTS: [&str; 4] = ["marks", "shared_statics", "allow_unchecked", "unsimulated"];
-const SWITCHES: [&str; 3] = ["allow_caught_panics", "io_errors", "name_server"];
+const SWITCHES: [&str; 4] = ["shrink", "allow_caught_panics", "io_errors", "name_server"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
 
 /// The parsed options of `#[tribunal::test]`.
+#[derive(Default)]
 struct Arguments {
-    seeds: u64,
-    calls: u16,
-    deadline_s: u64,
     faults: Option<LitStr>,
-    /// Whether `expected` says that the test must find a failure.
-    violated: bool,
-    shrink: bool,
     /// Whether `disk` or `posix = true` has been given.
     has_disk: bool,
     runtime: plain::Runtime,
     /// A pair of a signature and a message for each known failure.
     ignore: Vec<proc_macro2::TokenStream>,
-    /// Assignments to fields of `options`.
+    /// Assignments to fields of `options`, which is an `Attribute`.
     options: proc_macro2::TokenStream,
-}
-
-impl Default for Arguments {
-    fn default() -> Self {
-        let (faults, options) = Default::default();
-        let violated = false;
-        Self {
-            seeds: 200,
-            calls: 20,
-            deadline_s: 20,
-            faults,
-            violated,
-            shrink: true,
-            has_disk: false,
-            runtime: plain::Runtime::default(),
-            ignore: Vec::new(),
-            options,
-        }
-    }
 }
 
 impl Arguments {
@@ -144,24 +122,22 @@ impl Arguments {
             let message = format!("expected a string, such as {example:?}");
             meta.value()?.parse::<LitStr>().map_err(|error| Error::new(error.span(), message))
         };
-        if meta.path.is_ident("seeds") {
-            self.seeds = number()?.base10_parse()?;
-        } else if meta.path.is_ident("calls") {
-            self.calls = number()?.base10_parse()?;
-        } else if meta.path.is_ident("deadline_s") {
-            self.deadline_s = number()?.base10_parse()?;
+        if let Some(field) = meta.path.get_ident().filter(|name| NUMBERS.iter().any(|n| name == n))
+        {
+            let value = number()?;
+            value.base10_parse::<u64>()?;
+            self.options.extend(quote!(options.#field = #value;));
         } else if meta.path.is_ident("faults") {
             self.faults = Some(string("crash,partition")?);
         } else if meta.path.is_ident("features") {
             string("a,b")?;
-        } else if meta.path.is_ident("shrink") {
-            self.shrink = meta.value()?.parse::<LitBool>()?.value;
         } else if meta.path.is_ident("shrink_runs") {
             let runs: u64 = number()?.base10_parse()?;
             self.options.extend(quote!(options.shrink_runs = ::core::option::Option::Some(#runs);));
         } else if meta.path.is_ident("expected") {
             let expected = string("violated")?.value();
-            self.violated = expected != "holds";
+            let violated = expected != "holds";
+            self.options.extend(quote!(options.violated = #violated;));
             if expected.contains(" / ") {
                 let some = quote!(::core::option::Option::Some(#expected));
                 self.options.extend(quote!(options.expected = #some;));
@@ -199,8 +175,9 @@ impl Arguments {
                 "current_thread" => false,
                 _ => return Err(meta.error("expected \"current_thread\" or \"multi_thread\"")),
             };
-            self.options.extend(quote!(options.multi_thread = #multi_thread;));
-            self.options.extend(quote!(options.has_flavor = true;));
+            self.options.extend(
+                quote!(options.multi_thread = ::core::option::Option::Some(#multi_thread);),
+            );
             self.runtime.multi_thread = multi_thread;
         } else if meta.path.is_ident("worker_threads") {
             self.runtime.worker_threads = Some(number()?.base10_parse()?);
@@ -286,8 +263,9 @@ fn expand_trial(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::Tok
         ),
         FnArg::Receiver(_) => false,
     };
-    let settings = settings(asked, function, quote!(options.expects_clients = #expects_clients;));
-    let report = quote!(::tribunal::__private::run_trial(&test, options, __body));
+    let body = if expects_clients { quote!(TrialWithClients) } else { quote!(Trial) };
+    let settings = settings(asked, function, body);
+    let report = quote!(::tribunal::__private::run_trial(options, __body));
     let run = quote!(#settings ::tribunal::__private::conclude(#report););
     Ok(ordinary_test(asked, function, run))
 }
@@ -340,31 +318,21 @@ fn path_of(function: &ItemFn) -> proc_macro2::TokenStream {
     quote!(::core::concat!(::core::module_path!(), "::", #name))
 }
 
-/// Defines the variables `test` and `options`. The arguments override the options' `defaults`.
+/// Defines the variable `options`. `body` is a variant of `BodyKind`.
 fn settings(
-    asked: &Arguments,
+    Arguments { faults, ignore, options, .. }: &Arguments,
     function: &ItemFn,
-    defaults: proc_macro2::TokenStream,
+    body: proc_macro2::TokenStream,
 ) -> proc_macro2::TokenStream {
-    let Arguments { seeds, calls, deadline_s, violated, shrink, .. } = asked;
-    let Arguments { faults, ignore, options, .. } = asked;
-
     let faults = faults.as_ref().map(LitStr::value).unwrap_or_default();
     let name = path_of(function);
     quote! {
-        let test = ::tribunal::__private::Test {
-            name: #name,
-            manifest: ::core::env!("CARGO_MANIFEST_DIR"),
-            seeds: #seeds,
-            calls: #calls,
-            deadline_s: #deadline_s,
-            faults: #faults,
-            repros: "tests/repros",
-            violated: #violated,
-            shrink: #shrink,
-        };
-        let options = &mut ::tribunal::__private::Options::default();
-        #defaults
+        let options = &mut ::tribunal::__private::Attribute::new(
+            #name,
+            ::core::env!("CARGO_MANIFEST_DIR"),
+            ::tribunal::__private::BodyKind::#body,
+        );
+        options.faults = #faults;
         options.ignore = &[#(#ignore),*];
         #options
     }

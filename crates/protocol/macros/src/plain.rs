@@ -93,9 +93,8 @@ pub(crate) fn expand(
         None => call,
     };
 
-    let defaults = quote!(*options = ::tribunal::__private::plain_options(););
-    let settings = settings(asked, &function, defaults);
-    let report = quote!(::tribunal::__private::run_function(&test, options, #call));
+    let settings = settings(asked, &function, quote!(Plain));
+    let report = quote!(::tribunal::__private::run_function(options, #call));
     let run = quote!(#settings ::tribunal::__private::conclude(#report););
     Ok(ordinary_test(asked, &function, run))
 }

@@ -1,6 +1,8 @@
 //! What the expansion of `#[tribunal::test]` calls. Any release may change these names.
 
 #[cfg(feature = "service-tests")]
+mod attribute;
+#[cfg(feature = "service-tests")]
 mod plain;
 #[cfg(feature = "service-tests")]
 mod service;
@@ -12,9 +14,10 @@ pub use self::store::run_sweep;
 pub use test_runner::conclude;
 #[cfg(feature = "service-tests")]
 pub use {
-    self::plain::{plain_options, run_function, should_panic},
-    self::service::{Test, run_trial},
-    ::service::{DiskModel, Options, RuntimeBuilder},
+    self::attribute::Attribute,
+    self::plain::{run_function, should_panic},
+    self::service::run_trial,
+    ::service::{BodyKind, DiskModel, RuntimeBuilder},
     world::parts::{NO_SERVICE_KIND, is_service_kind},
 };
 

@@ -1,33 +1,24 @@
 //! Runs an ordinary test function under many seeds.
 
 use super::Returned;
-use super::service::{Test, run_trial};
+use super::attribute::Attribute;
+use super::service::run_trial;
 use explorer::Verdict;
 use process_pool::test_program::libtest_name;
-use service::{Judgement, Options, Trial};
+use service::{BodyKind, Judgement, Trial};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
-
-/// Returns the default options of a function without arguments.
-pub fn plain_options() -> Options {
-    let mut options = Options::default();
-    options.is_plain = true;
-    // As under libtest, only a panic that ends the function fails it.
-    options.allow_caught_panics = true;
-    options
-}
 
 /// Runs a function as a test, and returns its report.
 ///
 /// # Errors
 /// The report, if the test cannot run or its verdict is not the expected one.
 pub fn run_function<T: Judgement>(
-    test: &Test,
-    options: &Options,
+    attribute: &Attribute,
     function: impl FnOnce() -> T + Copy + Send + Sync + 'static,
 ) -> Result<String, String> {
-    run_trial(test, options, |trial: Trial| async move {
-        trial.run_function(libtest_name(test.name), move || function().verdict()).await
+    run_trial(attribute, |trial: Trial| async move {
+        trial.run_function(libtest_name(attribute.name), move || function().verdict()).await
     })
 }
 
@@ -53,18 +44,8 @@ fn test_by_default<T: Judgement + 'static>(
     manifest: &'static str,
     function: fn() -> T,
 ) {
-    let settings = Test {
-        name,
-        manifest,
-        seeds: 200,
-        calls: 1,
-        deadline_s: 20,
-        faults: "",
-        repros: "tests/repros",
-        violated: false,
-        shrink: true,
-    };
-    test_runner::conclude(run_function(&settings, &plain_options(), function));
+    let attribute = Attribute { calls: 1, ..Attribute::new(name, manifest, BodyKind::Plain) };
+    test_runner::conclude(run_function(&attribute, function));
 }
 
 impl<T: Judgement + 'static, E: std::fmt::Debug + 'static> Returned for Result<T, E> {

@@ -37,7 +37,7 @@ const PANIC: [&str; 4] = [
     "  signature  panic / panic / causes.rs: the log has a hole",
 ];
 
-reports!(a_panic_outranks_the_exit_after_it, {faults: "none"}, {has_flavor: true},
+reports!(a_panic_outranks_the_exit_after_it, {faults: "none"}, {multi_thread: Some(false)},
     panics_and_exits, [PANIC[0], PANIC[1], PANIC[2], PANIC[3]]);
 
 reports!(an_allowed_panic_does_so_too, {faults: "none"}, {allow_caught_panics: true},

@@ -6,7 +6,7 @@ mod builder;
 use crate::{forget, named};
 use builder::{Builder, Layer};
 use std::process::Command;
-use tribunal::__private::Test;
+use tribunal::__private::Attribute;
 use tribunal::prelude::Verdict;
 use tribunal::service::{Container, Mount};
 use tribunal::{Failure, Trial};
@@ -24,7 +24,7 @@ fn a_container_is_prepared_once_and_runs_commands() {
         let settings = serde_json::json!({"Entrypoint": ["sh", "-c", script], "Cmd": ["image"]});
         Builder::new(settings).layer(layer).write_archive(ARCHIVE);
     }
-    let test = Test { seeds: 3, faults: "none", ..named(name) };
+    let test = Attribute { seeds: 3, faults: "none", ..named(name) };
     forget(&test);
     let body = async |trial: Trial| {
         let container = Container::new(format!("docker-archive:{ARCHIVE}"))
@@ -48,6 +48,5 @@ fn a_container_is_prepared_once_and_runs_commands() {
         assert!(inside.expect("it is up").status.success());
         Verdict::Holds
     };
-    tribunal::__private::run_trial(&test, &Default::default(), body)
-        .unwrap_or_else(|report| panic!("{report}"));
+    tribunal::__private::run_trial(&test, body).unwrap_or_else(|report| panic!("{report}"));
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-use tribunal::__private::Test;
+use tribunal::__private::Attribute;
 use tribunal::prelude::*;
 use tribunal::{Client, Failure, Trial};
 
@@ -54,7 +54,7 @@ fn random_cases_miss_a_bug_on_a_hot_key() {
         let (_, text) = super::common::rerun(NAME, &[("TRIBUNAL_STRATEGY", "random")]);
         return assert!(text.contains("1 passed"), "{text}");
     }
-    let text = told(&Test { seeds: 128, faults: "pause", ..named(NAME) }, no_count_wraps);
+    let text = told(&Attribute { seeds: 128, faults: "pause", ..named(NAME) }, no_count_wraps);
     assert!(text.contains("HOLDS"), "{text}");
 }
 
@@ -62,6 +62,6 @@ fn random_cases_miss_a_bug_on_a_hot_key() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn the_default_number_of_cases_finds_it() {
     let test = named("service::contention::the_default_number_of_cases_finds_it");
-    let text = failure(&Test { seeds: 200, faults: "pause", ..test }, no_count_wraps);
+    let text = failure(&Attribute { seeds: 200, faults: "pause", ..test }, no_count_wraps);
     assert!(text.contains("VIOLATED   wrapped") && text.contains("seed 0x5ced"), "{text}");
 }

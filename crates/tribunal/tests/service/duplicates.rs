@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
-use tribunal::__private::Test;
+use tribunal::__private::Attribute;
 use tribunal::prelude::{Outcome, Verdict};
 use tribunal::{Failure, Request, Trial};
 
@@ -69,7 +69,7 @@ async fn charged_once(trial: Trial, atomic: bool, shared: bool) -> Verdict {
 
 /// Asserts that these faults make `charged_once` find a double charge, and returns the report.
 fn finds(name: &'static str, faults: &'static str, atomic: bool, shared: bool) -> String {
-    let test = Test { faults, seeds: 200, shrink: true, ..named(name) };
+    let test = Attribute { faults, seeds: 200, shrink: true, ..named(name) };
     let text = failure(&test, |trial| charged_once(trial, atomic, shared));
     assert!(text.contains("VIOLATED   charged twice"), "{text}");
     text
@@ -105,7 +105,7 @@ fn an_attempt_can_go_to_another_server() {
 #[ignore = "slow"]
 fn an_atomic_check_holds() {
     let faults = "duplicate_request,retry,crash,pause,client_crash";
-    let test = Test { faults, ..named("service::duplicates::an_atomic_check_holds") };
+    let test = Attribute { faults, ..named("service::duplicates::an_atomic_check_holds") };
     let text = told(&test, |trial| charged_once(trial, true, true));
     assert!(text.contains("HOLDS"), "{text}");
 }
@@ -162,7 +162,7 @@ async fn scripted(trial: Trial) -> Vec<(&'static str, Vec<&'static str>)> {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn an_operation_fails_only_if_every_attempt_does() {
     let test = named("service::duplicates::an_operation_fails_only_if_every_attempt_does");
-    let test = Test { faults: "duplicate_request,retry", seeds: 30, calls: 20, ..test };
+    let test = Attribute { faults: "duplicate_request,retry", seeds: 30, calls: 20, ..test };
     let text = told(&test, async |trial: Trial| {
         for (outcome, ends) in scripted(trial).await {
             match outcome {
@@ -179,7 +179,7 @@ fn an_operation_fails_only_if_every_attempt_does() {
 /// Asserts that some case has an operation with the `wanted` outcome and ends of attempts. The
 /// trial reports such an operation as a violation, which stops the search.
 fn occurs(name: &'static str, faults: &'static str, wanted: (&str, [&str; 2])) {
-    let test = Test { faults, seeds: 200, calls: 20, ..named(name) };
+    let test = Attribute { faults, seeds: 200, calls: 20, ..named(name) };
     let text = failure(&test, async |trial: Trial| {
         let operations = scripted(trial).await;
         match operations.iter().any(|(outcome, ends)| *outcome == wanted.0 && *ends == wanted.1) {

@@ -2,7 +2,7 @@
 //!
 //! The variable `EDIT` stands for a change of the source.
 
-use crate::{Ask, asks, named, untimed};
+use crate::{Ask, asks, named};
 use explorer::subject::{Cases as _, MAX_NEIGHBORS, SavedCase};
 use explorer::{Replayed, repro};
 use process_pool::test_program::{Search, TestProgram};
@@ -15,7 +15,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
-use tribunal::__private::{Test, run_trial};
+use tribunal::__private::{Attribute, run_trial};
 use tribunal::prelude::{Outcome, Verdict};
 use tribunal::service::Request;
 use tribunal::{Failure, Trial};
@@ -96,8 +96,9 @@ async fn tickets(trial: Trial, bug: Bug) -> Verdict {
 /// with `EDIT` expect none.
 fn plant(name: &'static str, faults: &'static str, bug: Bug) {
     let is_saved = std::env::var_os("EDIT").is_some();
-    let test = Test { faults, seeds: 200, violated: !is_saved, shrink: is_saved, ..named(name) };
-    let report = run_trial(&test, &untimed(), |trial| tickets(trial, bug));
+    let test =
+        Attribute { faults, seeds: 200, violated: !is_saved, shrink: is_saved, ..named(name) };
+    let report = run_trial(&test, |trial| tickets(trial, bug));
     assert!(report.as_ref().is_ok_and(|text| text.contains("given twice")), "{report:?}");
 }
 

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-use tribunal::__private::{Options, Test, run_trial};
+use tribunal::__private::{Attribute, run_trial};
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
@@ -40,8 +40,8 @@ macro_rules! takes_effect {
         fn $kind() {
             let name = concat!(module_path!(), "::", stringify!($kind));
             let kind = stringify!($kind);
-            let test = Test { seeds: 20, calls: 20, faults: kind, ..named(name) };
-            let report = run_trial(&test, &Options::default(), logs).expect("it holds");
+            let test = Attribute { seeds: 20, calls: 20, faults: kind, ..named(name) };
+            let report = run_trial(&test, logs).expect("it holds");
             let hits = [18, 19, 20].map(|cases| format!("hit a call: {kind} {cases}/"));
             assert!(hits.iter().any(|hit| report.contains(hit)), "{report}");
         }
@@ -78,12 +78,13 @@ fn overflow(depth: u64) -> u64 {
 #[ignore = "slow"]
 fn a_scheduled_case_that_kills_its_process_is_a_failure() {
     let name = "service::effects::a_scheduled_case_that_kills_its_process_is_a_failure";
-    let report = failure(&Test { calls: 20, faults: "restart", ..named(name) }, async |trial| {
-        let machine = trial.node("server");
-        let folder = machine.folder();
-        machine.serve(move |address| fragile(address, folder.clone()));
-        trial.clients(1, asks, counted).await;
-        Verdict::Holds
-    });
+    let report =
+        failure(&Attribute { calls: 20, faults: "restart", ..named(name) }, async |trial| {
+            let machine = trial.node("server");
+            let folder = machine.folder();
+            machine.serve(move |address| fragile(address, folder.clone()));
+            trial.clients(1, asks, counted).await;
+            Verdict::Holds
+        });
     assert!(report.contains("VIOLATED") && report.contains("seed 0x5ced"), "{report}");
 }

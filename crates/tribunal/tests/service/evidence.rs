@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tribunal::__private::{Options, Test};
+use tribunal::__private::Attribute;
 use tribunal::Trial;
 use tribunal::prelude::{Just, Verdict, prop_oneof};
 
@@ -132,7 +132,7 @@ fn saved_cases_are_named_unless_they_pass() {
     const NAME: &str = "service::evidence::saved_cases_are_named_unless_they_pass";
     if let Ok(repros) = std::env::var("AS_USER") {
         let faults = std::env::var("FAULTS").unwrap_or_default().leak();
-        let test = Test { repros: repros.leak(), faults, ..named(NAME) };
+        let test = Attribute { repros: repros.leak(), faults, ..named(NAME) };
         return println!("{}", told(&test, no_number_twice));
     }
     let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("repros-evidence");
@@ -166,7 +166,7 @@ fn saved_cases_are_named_unless_they_pass() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn no_case_is_no_pass() {
-    let test = Test { seeds: 0, ..named("service::evidence::no_case_is_no_pass") };
-    let text = report(&test, &Options::default(), no_number_twice);
+    let test = Attribute { seeds: 0, ..named("service::evidence::no_case_is_no_pass") };
+    let text = report(&test, no_number_twice);
     assert!(text.contains("UNKNOWN") && text.contains("no case was tried"), "{text}");
 }

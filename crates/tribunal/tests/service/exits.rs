@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::sleep;
-use tribunal::__private::Test;
+use tribunal::__private::Attribute;
 use tribunal::prelude::Verdict;
 use tribunal::{Machine, Trial};
 
@@ -49,7 +49,7 @@ async fn a_backend_outlasts_the_outages_of_its_database(trial: Trial) {
 
 /// Asserts the failure of a test whose clients are served, while `start` runs another node.
 fn assert_fails(name: &'static str, expected: &str, start: fn(&Machine)) {
-    let test = Test { seeds: 2, faults: "none", ..named(name) };
+    let test = Attribute { seeds: 2, faults: "none", ..named(name) };
     let text = failure(&test, move |trial: Trial| async move {
         trial.node("db").serve(count);
         start(&trial.node("app"));
@@ -98,7 +98,8 @@ fn a_program_that_keeps_exiting_fails() {
 #[test]
 #[ignore = "slow"]
 fn a_setup_has_its_own_time_limit() {
-    let test = Test { deadline_s: 1, ..named("service::exits::a_setup_has_its_own_time_limit") };
+    let test =
+        Attribute { deadline_s: 1, ..named("service::exits::a_setup_has_its_own_time_limit") };
     let text = failure(&test, async |trial: Trial| {
         trial.node("db").setup(shell("while sleep 1; do :; done")).await;
         Verdict::Holds

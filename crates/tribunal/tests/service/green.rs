@@ -6,12 +6,12 @@ use std::future::{Future, pending};
 use std::panic::{catch_unwind, set_hook, take_hook};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-use tribunal::__private::{Options, Test, run_trial};
+use tribunal::__private::{Attribute, run_trial};
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
 /// Defines a test that runs a trial, and checks that its report contains each text. The arguments
-/// are the test's name, fields of `Test`, fields of `Options`, the trial's body and the texts.
+/// are the test's name, two groups of `Attribute`'s fields, the trial's body and the texts.
 macro_rules! reports {
     ($(#[$attribute:meta])* $name:ident, {$($field:ident: $value:expr),*},
      {$($option:ident: $set:expr),*}, $body:expr,
@@ -23,10 +23,8 @@ macro_rules! reports {
             let test = $crate::named(concat!(module_path!(), "::", stringify!($name)));
             // In a shared folder, each trial would warn about the cases of tests from macros.
             let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros-", stringify!($name));
-            let test = tribunal::__private::Test { repros, $($field: $value,)* ..test };
-            let options = &mut $crate::untimed();
-            $(options.$option = $set;)*
-            let text = $crate::green::report(&test, options, $body);
+            let test = tribunal::__private::Attribute { repros, $($field: $value,)* $($option: $set,)* ..test };
+            let text = $crate::green::report(&test, $body);
             $(assert!(text.contains($expected), "expected {:?} in:\n{text}", $expected);)+
         }
     };
@@ -34,13 +32,13 @@ macro_rules! reports {
 pub(crate) use reports;
 
 /// Returns a trial's report, whatever its verdict.
-pub(crate) fn report<F, Fut>(test: &Test, options: &Options, body: F) -> String
+pub(crate) fn report<F, Fut>(test: &Attribute, body: F) -> String
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output = Verdict>,
 {
     forget(test);
-    run_trial(test, options, body).unwrap_or_else(|text| text)
+    run_trial(test, body).unwrap_or_else(|text| text)
 }
 
 /// Runs `program` on one machine, which then idles. One client runs operations that succeed without
@@ -199,7 +197,7 @@ reports!(a_body_that_outwaits_the_default_limit_is_unknown, {seeds: 1}, {},
     ["UNKNOWN", "set a longer `finish_timeout`"]);
 
 reports!(a_limit_that_the_test_sets_is_enforced,
-    {seeds: 1}, {finish_timeout: Some(Duration::from_secs(30)), has_flavor: true},
+    {seeds: 1}, {finish_timeout: Some(Duration::from_secs(30)), multi_thread: Some(false)},
     |trial| waits(trial, 1),
     ["VIOLATED   no end", ", thread 0, waits in epoll_pwait"]);
 
@@ -223,7 +221,7 @@ reports!(a_panic_of_the_harness_is_unknown, {seeds: 1}, {},
     },
     ["UNKNOWN", "create every machine before starting the clients"]);
 
-reports!(block_in_place_names_the_runtime_that_it_needs, {seeds: 1}, {has_flavor: true},
+reports!(block_in_place_names_the_runtime_that_it_needs, {seeds: 1}, {multi_thread: Some(false)},
     |trial| once(trial, async || tokio::task::block_in_place(|| ())),
     ["`flavor = \"multi_thread\"`"]);
 

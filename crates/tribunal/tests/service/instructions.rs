@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-use tribunal::__private::{Test, plain_options, run_function};
+use tribunal::__private::{Attribute, plain_options, run_function};
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
@@ -47,7 +47,7 @@ fn give_one_seat() {
 
 /// Runs a function that must hold, although some cases stop it between instructions.
 fn holds_when_stepped(name: &'static str, function: fn()) {
-    let test = Test { faults: "", seeds: 100, ..named(name) };
+    let test = Attribute { faults: "", seeds: 100, ..named(name) };
     let report = run_function(&test, &plain_options(), function).expect("the test passes");
     assert_has(&report, &["HOLDS", " between instructions)", "had breakpoints"]);
 }
@@ -62,7 +62,7 @@ fn a_check_and_an_act_under_two_locks_shrink_to_one_preemption() {
 #[test]
 fn a_closure_of_a_trial_is_stepped_under_pause() {
     let name = "service::instructions::a_closure_of_a_trial_is_stepped_under_pause";
-    let test = Test { faults: "pause", seeds: 1000, ..named(name) };
+    let test = Attribute { faults: "pause", seeds: 1000, ..named(name) };
     let report = trial_failure(&test, async |trial: Trial| {
         trial.node("seats").serve(async |address| {
             give_one_seat();
@@ -77,7 +77,7 @@ fn a_closure_of_a_trial_is_stepped_under_pause() {
 #[test]
 fn two_workers_of_a_runtime_race_without_an_await() {
     let name = "service::instructions::two_workers_of_a_runtime_race_without_an_await";
-    let test = Test { faults: "pause", seeds: 1000, shrink: false, ..named(name) };
+    let test = Attribute { faults: "pause", seeds: 1000, shrink: false, ..named(name) };
     let report = trial_failure(&test, async |trial: Trial| {
         trial.node("server").serve(number_in_two_steps);
         match repeated(&trial.clients(3, asks, counted).await) {

@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-use tribunal::__private::{Test, run_trial};
+use tribunal::__private::{Attribute, run_trial};
 use tribunal::history::History;
 use tribunal::prelude::{Just, Outcome, Verdict};
 use tribunal::service::{keep_connection, sequence};
@@ -52,8 +52,9 @@ async fn a_connection_lasts_until_an_outcome_is_unknown(trial: Trial) {
 #[ignore = "slow"]
 fn hundreds_of_operations_shrink_to_those_that_matter() {
     let name = concat!(module_path!(), "::hundreds_of_operations_shrink_to_those_that_matter");
-    let test = Test { calls: 300, faults: "none", violated: true, shrink: true, ..named(name) };
-    let report = run_trial(&test, &crate::untimed(), async |trial| {
+    let test =
+        Attribute { calls: 300, faults: "none", violated: true, shrink: true, ..named(name) };
+    let report = run_trial(&test, async |trial| {
         let history = run(&trial, 4).await;
         let has = |number| history.operations().iter().any(|operation| *operation.op == number);
         match has(123) && has(140) && has(257) {

@@ -65,38 +65,31 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-use tribunal::__private::{Options, Test, run_trial};
+use tribunal::__private::{Attribute, BodyKind, run_trial};
 use tribunal::prelude::{Deserialize, History, Outcome, Serialize, Strategy, Verdict};
 use tribunal::{Client, Failure, Trial};
 
 /// Creates the settings that `#[tribunal::test]` would pass, and asks for reports with details.
-fn named(name: &'static str) -> Test {
+fn named(name: &'static str) -> Attribute {
     explorer::verbosity::enable();
-    Test {
-        name,
-        manifest: env!("CARGO_MANIFEST_DIR"),
+    Attribute {
         seeds: 40,
         calls: 10,
         deadline_s: 300,
         faults: "crash,pause",
         repros: REPROS,
-        violated: false,
         shrink: false,
+        // The time that shrinking takes depends on the host's load.
+        shrink_runs: Some(5000),
+        ..Attribute::new(name, env!("CARGO_MANIFEST_DIR"), BodyKind::Trial)
     }
-}
-
-/// Returns options that limit shrinking by its runs, because its time depends on the host's load.
-fn untimed() -> Options {
-    let mut options = Options::default();
-    options.shrink_runs = Some(5000);
-    options
 }
 
 /// The directory for these tests' throwaway repros.
 const REPROS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros");
 
 /// Deletes a test's saved cases, so that it must find its failure again.
-fn forget(test: &Test) {
+fn forget(test: &Attribute) {
     // Only the test's own process deletes them. The processes that it starts have a role.
     if std::env::var_os("TRIBUNAL_ROLE").is_none() {
         let folder = repro::folder(Path::new(test.repros), test.name, None);
@@ -105,13 +98,13 @@ fn forget(test: &Test) {
 }
 
 /// Runs a trial that must fail, and returns its report.
-fn failure<F, Fut>(test: &Test, body: F) -> String
+fn failure<F, Fut>(test: &Attribute, body: F) -> String
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output = Verdict>,
 {
     forget(test);
-    run_trial(test, &untimed(), body).expect_err("the test fails")
+    run_trial(test, body).expect_err("the test fails")
 }
 
 /// Answers each byte with the number of bytes that this incarnation has answered.
@@ -174,7 +167,7 @@ fn repeated<T: Ord>(history: &History<Ask, T>) -> Option<&T> {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_violation_is_made_small() {
     let test = named("service::a_violation_is_made_small");
-    let test = Test { violated: true, shrink: true, ..test };
+    let test = Attribute { violated: true, shrink: true, ..test };
     let text = told(&test, no_number_twice);
     assert!(text.contains("shrunk to 1 node, 2 ops, 1 fault"), "{text}");
     assert!(text.contains("VIOLATED   given twice: 1"), "{text}");
@@ -182,12 +175,12 @@ fn a_violation_is_made_small() {
 }
 
 /// Runs a trial that must pass, and returns its report.
-fn told<F, Fut>(test: &Test, body: F) -> String
+fn told<F, Fut>(test: &Attribute, body: F) -> String
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output = Verdict>,
 {
-    run_trial(test, &untimed(), body).unwrap_or_else(|why| panic!("{why}"))
+    run_trial(test, body).unwrap_or_else(|why| panic!("{why}"))
 }
 
 /// Every kind of fault hits a call, in a service that always holds.
@@ -198,7 +191,7 @@ fn every_kind_of_fault_meets_calls() {
     let faults = "delay,loss,cut,slow_link,crash,restart,crash_loop,pause,power_loss,failed_sync,\
                   full_disk,slow_sync,wall_offset,wall_drift,wall_jump,rate,client_crash,reboot,\
                   retry,duplicate_request";
-    let test = Test { seeds: 60, faults, ..named("service::every_kind_of_fault_meets_calls") };
+    let test = Attribute { seeds: 60, faults, ..named("service::every_kind_of_fault_meets_calls") };
     let text = told(&test, async |trial: Trial| {
         for machine in trial.nodes("counter", 2..=3) {
             let log = machine.folder().join("log");
@@ -288,16 +281,17 @@ fn a_node_that_ends_is_a_finding() {
 #[ignore = "slow"]
 fn a_run_without_an_end_is_unknown() {
     let name = "service::a_run_without_an_end_is_unknown";
-    let text = failure(&Test { seeds: 1, deadline_s: 1, ..named(name) }, async |trial: Trial| {
-        trial.node("spins").serve(count);
-        let spin = async |_: Client, _: Ask| -> Result<u32, Failure> {
-            loop {
-                tokio::task::yield_now().await;
-            }
-        };
-        trial.clients(1, asks, spin).await;
-        Verdict::Holds
-    });
+    let text =
+        failure(&Attribute { seeds: 1, deadline_s: 1, ..named(name) }, async |trial: Trial| {
+            trial.node("spins").serve(count);
+            let spin = async |_: Client, _: Ask| -> Result<u32, Failure> {
+                loop {
+                    tokio::task::yield_now().await;
+                }
+            };
+            trial.clients(1, asks, spin).await;
+            Verdict::Holds
+        });
     assert!(text.contains("UNKNOWN") && text.contains("real time"), "{text}");
 }
 
@@ -342,7 +336,7 @@ fn nondeterminism_is_named() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn kinds_that_cannot_be_had_are_refused_by_name() {
     let test = named("service::kinds_that_cannot_be_had_are_refused_by_name");
-    let text = failure(&Test { faults: "crash,reorder", ..test }, no_number_twice);
+    let text = failure(&Attribute { faults: "crash,reorder", ..test }, no_number_twice);
     assert!(text.contains("fault kind \"reorder\" is not available"), "{text}");
     assert!(text.contains("choose from delay, loss, partition"), "{text}");
 }
@@ -408,7 +402,7 @@ async fn never_less(trial: Trial, synced: bool) -> Verdict {
 fn what_was_synced_outlives_a_power_loss() {
     let faults = "power_loss,crash,cut";
     let test = named("service::what_was_synced_outlives_a_power_loss");
-    let text = told(&Test { seeds: 60, faults, ..test }, |trial| never_less(trial, true));
+    let text = told(&Attribute { seeds: 60, faults, ..test }, |trial| never_less(trial, true));
     assert!(text.contains("HOLDS"), "{text}");
 }
 
@@ -416,7 +410,7 @@ fn what_was_synced_outlives_a_power_loss() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn what_was_not_synced_is_lost_by_a_power_loss_alone() {
     let test = named("service::what_was_not_synced_is_lost_by_a_power_loss_alone");
-    let test = Test { seeds: 60, faults: "power_loss", violated: true, ..test };
+    let test = Attribute { seeds: 60, faults: "power_loss", violated: true, ..test };
     let text = told(&test, |trial| never_less(trial, false));
     assert!(text.contains("VIOLATED   less"), "{text}");
 }
@@ -425,7 +419,7 @@ fn what_was_not_synced_is_lost_by_a_power_loss_alone() {
 #[ignore = "slow"]
 fn what_was_written_outlives_a_crash() {
     let test = named("service::what_was_written_outlives_a_crash");
-    let test = Test { seeds: 60, faults: "crash,restart,pause", ..test };
+    let test = Attribute { seeds: 60, faults: "crash,restart,pause", ..test };
     let text = told(&test, |trial| never_less(trial, false));
     assert!(text.contains("HOLDS"), "{text}");
 }
@@ -435,7 +429,7 @@ fn what_was_written_outlives_a_crash() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn clocks_differ() {
     let test = named("service::clocks_differ");
-    let test = Test { seeds: 60, faults: "rate,wall_offset", violated: true, ..test };
+    let test = Attribute { seeds: 60, faults: "rate,wall_offset", violated: true, ..test };
     let text = told(&test, async |trial: Trial| {
         trial.node("clock").serve(async |address| {
             let listener = TcpListener::bind(address).await?;

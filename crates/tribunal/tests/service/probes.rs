@@ -54,7 +54,7 @@ fn outside_a_trial_nothing_happens() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn buggify_finds_a_bug_and_shrinks_to_one_call() {
     let test = super::named("service::probes::buggify_finds_a_bug_and_shrinks_to_one_call");
-    let test = tribunal::__private::Test { faults: "pause", shrink: true, ..test };
+    let test = tribunal::__private::Attribute { faults: "pause", shrink: true, ..test };
     let text = super::failure(&test, |trial| numbers_grow(trial, true));
     assert!(text.contains("shrunk to 1 node, 2 ops, 0 faults"), "{text}");
     assert!(text.contains("FAULT buggify block is used up #2"), "{text}");
@@ -109,15 +109,11 @@ fn a_search_with_a_time_budget_reports_every_signature() {
         let (_, text) = super::common::rerun(NAME, &variables);
         return assert!(text.contains("1 passed"), "{text}");
     }
-    let report = tribunal::__private::run_trial(
-        &super::named(NAME),
-        &Default::default(),
-        async |trial: Trial| {
-            trial.node("server").serve(super::count);
-            let calls = trial.clients(1, asks, counted).await.operations().len();
-            Verdict::violated("calls", ["even", "odd"][calls % 2], "it always fails")
-        },
-    );
+    let report = tribunal::__private::run_trial(&super::named(NAME), async |trial: Trial| {
+        trial.node("server").serve(super::count);
+        let calls = trial.clients(1, asks, counted).await.operations().len();
+        Verdict::violated("calls", ["even", "odd"][calls % 2], "it always fails")
+    });
     let text = report.expect_err("the trial fails");
     assert!(text.contains("VIOLATED   even") && text.contains("VIOLATED   odd"), "{text}");
 }

@@ -5,7 +5,7 @@ use super::{asks, failure, named};
 use std::sync::Mutex;
 use std::thread;
 use std::time::Instant;
-use tribunal::__private::Test;
+use tribunal::__private::Attribute;
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
@@ -28,7 +28,7 @@ fn add_twice(bug: bool) {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_race_is_found_and_shrunk_to_its_preemptions() {
     let test = named("service::schedules::a_race_is_found_and_shrunk_to_its_preemptions");
-    let test = Test { faults: "pause", shrink: true, ..test };
+    let test = Attribute { faults: "pause", shrink: true, ..test };
     let text = failure(&test, |trial| once(trial, async || add_twice(true)));
     assert!(text.contains("an update is lost") && text.contains("1 op, 0 faults"), "{text}");
     assert!((1..=2).contains(&text.matches("FAULT preempt thread").count()), "{text}");

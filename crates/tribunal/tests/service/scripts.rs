@@ -7,7 +7,7 @@ use std::{fs, io};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep};
-use tribunal::__private::{Options, Test, run_trial};
+use tribunal::__private::{Attribute, run_trial};
 use tribunal::checkers::linearizable;
 use tribunal::checkers::models::{Register, RegisterOp, RegisterRet};
 use tribunal::prelude::{Strategy as _, Verdict};
@@ -158,7 +158,7 @@ async fn a_script_can_wait_for_output(trial: Trial) {
 #[ignore = "slow"]
 fn a_scripted_failure_has_a_story_and_replays() {
     let name = "service::scripts::a_scripted_failure_has_a_story_and_replays";
-    let test = Test { faults: "pause,delay", shrink: true, ..named(name) };
+    let test = Attribute { faults: "pause,delay", shrink: true, ..named(name) };
     let body = async |trial: Trial| {
         let (front, back) = relay_and_counter(&trial);
         let script = trial.script(counted);
@@ -173,7 +173,7 @@ fn a_scripted_failure_has_a_story_and_replays() {
     {
         assert!(report.contains(expected), "expected {expected:?} in:\n{report}");
     }
-    let again = run_trial(&test, &Options::default(), body).expect_err("it still fails");
+    let again = run_trial(&test, body).expect_err("it still fails");
     assert!(!again.contains("drifted") && again.contains("VIOLATED   twice"), "{again}");
 }
 
@@ -235,7 +235,7 @@ fn clients_beside_a_script_are_refused() {
 fn final_reads_without_an_answer_are_unknown() {
     let name = "service::scripts::final_reads_without_an_answer_are_unknown";
     let report =
-        failure(&Test { seeds: 3, faults: "none", ..named(name) }, async |trial: Trial| {
+        failure(&Attribute { seeds: 3, faults: "none", ..named(name) }, async |trial: Trial| {
             let machine = trial.node("counter");
             machine.serve(count);
             let script = trial.script(counted);

@@ -1,6 +1,6 @@
 //! Tests that are their own client: functions without arguments, and bodies without clients.
 
-use super::{count, forget, named, untimed};
+use super::{count, forget, named};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tribunal::__private::{Test, plain_options, run_function, run_trial, should_panic};
+use tribunal::__private::{Attribute, BodyKind, run_function, run_trial, should_panic};
 use tribunal::Trial;
 use tribunal::service::Judgement;
 
@@ -22,12 +22,18 @@ pub(super) fn failure<T: Judgement + 'static>(
     faults: &'static str,
     function: fn() -> T,
 ) -> String {
-    let test = Test { faults, seeds: 200, shrink: true, ..named(name) };
-    let mut options = plain_options();
-    options.shrink_runs = untimed().shrink_runs;
+    let body = BodyKind::Plain;
+    let test = Attribute {
+        faults,
+        seeds: 200,
+        shrink: true,
+        body,
+        allow_caught_panics: true,
+        ..named(name)
+    };
 
     forget(&test);
-    run_function(&test, &options, function).expect_err("the test fails")
+    run_function(&test, function).expect_err("the test fails")
 }
 
 #[track_caller]
@@ -258,7 +264,7 @@ async fn other_listed_faults_do_not(trial: Trial) {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn ending_well_does_not_vouch_for_a_crash() {
     let test = named("service::solo::ending_well_does_not_vouch_for_a_crash");
-    let report = run_trial(&Test { faults: "crash", ..test }, &untimed(), async |trial: Trial| {
+    let report = run_trial(&Attribute { faults: "crash", ..test }, async |trial: Trial| {
         trial.node("server").serve(count);
         sleep(SECOND).await;
         trial.heal().await;

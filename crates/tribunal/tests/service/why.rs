@@ -9,7 +9,7 @@ use std::{fs, io};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
-use tribunal::__private::{Test, run_trial};
+use tribunal::__private::{Attribute, run_trial};
 use tribunal::prelude::Verdict;
 use tribunal::{Client, Trial};
 
@@ -47,7 +47,7 @@ async fn truncating(address: SocketAddr, folder: PathBuf) -> io::Result<()> {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_crash_between_two_writes_is_named() {
     let name = "service::why::a_crash_between_two_writes_is_named";
-    let test = Test { faults: "crash", seeds: 200, shrink: true, ..named(name) };
+    let test = Attribute { faults: "crash", seeds: 200, shrink: true, ..named(name) };
     let report = failure(&test, async |trial: Trial| {
         let machine = trial.node("server");
         let folder = machine.folder();
@@ -88,7 +88,7 @@ fn proxy_and_backend(trial: &Trial) -> SocketAddr {
 #[ignore = "slow"]
 fn the_right_machine_is_blamed_and_messages_are_shown() {
     let name = "service::why::the_right_machine_is_blamed_and_messages_are_shown";
-    let report = failure(&Test { shrink: true, ..named(name) }, async |trial: Trial| {
+    let report = failure(&Attribute { shrink: true, ..named(name) }, async |trial: Trial| {
         no_number_twice(&trial, proxy_and_backend(&trial)).await
     });
     assert_has(line(&report, "after the fault"), &["backend: crash"]);
@@ -101,12 +101,11 @@ fn the_right_machine_is_blamed_and_messages_are_shown() {
 #[ignore = "slow"]
 fn a_pause_that_only_delays_shrinks_to_one_late_message() {
     let name = "service::why::a_pause_that_only_delays_shrinks_to_one_late_message";
-    let test = Test { faults: "pause,delay", seeds: 400, shrink: true, ..named(name) };
-    let mut options = crate::untimed();
-    (options.call_timeout, options.fault_period) =
+    let mut test = Attribute { faults: "pause,delay", seeds: 400, shrink: true, ..named(name) };
+    (test.call_timeout, test.fault_period) =
         (Some(Duration::from_secs(100)), Some(Duration::from_secs(60)));
     crate::forget(&test);
-    let report = run_trial(&test, &options, async |trial: Trial| {
+    let report = run_trial(&test, async |trial: Trial| {
         let server = proxy_and_backend(&trial);
         let timed = move |client: Client, op: Ask| async move {
             let began = Instant::now();

@@ -67,7 +67,7 @@ pub fn has_seccomp_filter() -> bool {
 
 /// Returns the unmodeled calls that have failed because [`Config::unsimulated`](crate::Config)
 /// lists them, each with the name of its error.
-pub fn assumptions() -> Vec<(String, &'static str)> {
+pub fn assumptions() -> Vec<(String, String)> {
     with_kernel(|kernel| kernel.assumptions.iter().cloned().collect())
 }
 

@@ -19,10 +19,10 @@ impl Call<'_> {
         let Err(Stop::Unsupported(what)) = &result else { return result };
         let (assumed, name) = (&self.kernel.config.unsimulated, name(number));
         let find = |key: &str| assumed.iter().find(|(call, _)| *call == key);
-        let Some(&(_, error)) = find(what).or(find(&name)) else { return result };
+        let Some((_, error)) = find(what).or(find(&name)) else { return result };
         let Some(errno) = error_number(error) else { return result };
         let what = if what.is_empty() { &name } else { what };
-        self.kernel.assumptions.insert((what.clone(), error));
+        self.kernel.assumptions.insert((what.clone(), error.clone()));
         fail(errno)
     }
 }

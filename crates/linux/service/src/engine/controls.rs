@@ -70,14 +70,14 @@ impl Processes {
             return None;
         }
 
-        if let Some(doubt) = ran.evidence.unsettled_doubt(self.options.allow_unchecked) {
+        if let Some(doubt) = ran.evidence.unsettled_doubt(&self.test.rules) {
             return Some(doubt);
         }
 
         // A function that never works, say because its URL is wrong, cannot reveal a bug.
         let control = || self.control(&request, case.clone(), None);
         for function in ran.observed.broken() {
-            let is_exempt = self.options.allow_unchecked.contains(&function);
+            let is_exempt = self.test.rules.allows(function);
             if !is_exempt && control().observed.broken().contains(function) {
                 return Some(format!(
                     "the case checked nothing: {function} fails even without faults"

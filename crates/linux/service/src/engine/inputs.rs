@@ -6,7 +6,7 @@
 
 use super::build_id;
 use crate::execution;
-use crate::options::Options;
+use crate::test::Test;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
@@ -45,13 +45,16 @@ pub(super) fn of_bytes(bytes: &[u8]) -> String {
 }
 
 /// Returns the fingerprints of a test's variables and images, and of the processor.
-pub(super) fn of_environment(options: &Options) -> Fingerprints {
+pub(super) fn of_environment(test: &Test) -> Fingerprints {
     let mut inputs = Fingerprints::from_iter(execution::image_inputs());
     inputs.insert(explorer::repro::PROCESSOR.to_owned(), std::env::consts::ARCH.to_owned());
 
-    let variables =
-        options.variables.iter().map(|(name, value)| (format!("the variable {name}"), value));
-    let hashed = options.hashed.iter().map(|(name, value)| ((*name).to_owned(), value));
+    let variables = test
+        .environment
+        .variables
+        .iter()
+        .map(|(name, value)| (format!("the variable {name}"), value));
+    let hashed = test.environment.hashed.iter().map(|(name, value)| ((*name).to_owned(), value));
     for (name, value) in variables.chain(hashed) {
         let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into()));
         inputs.insert(name, fingerprint(hash >> (u64::BITS - VARIABLE_HASH_BITS)));
@@ -80,7 +83,7 @@ pub(crate) struct ShardInputs {
 
 impl ShardInputs {
     /// Returns the current inputs of a test whose runs have read these files of the host.
-    pub(crate) fn new(options: &Options, files: &BTreeSet<PathBuf>) -> Self {
+    pub(crate) fn new(test: &Test, files: &BTreeSet<PathBuf>) -> Self {
         let mut derived = of_disks();
         if crate::recording::current().is_some() {
             derived.insert("the journey".to_owned(), of_bytes(&crate::recording::export()));
@@ -90,7 +93,7 @@ impl ShardInputs {
         let files = files.filter_map(|path| Some((portable_name(path)?, of_file(path)?)));
 
         // An image's fingerprint may be followed by a note on where to get it.
-        let mut environment = of_environment(options);
+        let mut environment = of_environment(test);
         for value in environment.values_mut() {
             value.truncate(value.find(' ').unwrap_or(value.len()));
         }
@@ -105,13 +108,13 @@ impl ShardInputs {
     ///
     /// # Errors
     /// Names the inputs that differ.
-    pub(crate) fn check(shards: &[Self], options: &Options) -> Result<(), String> {
+    pub(crate) fn check(shards: &[Self], test: &Test) -> Result<(), String> {
         let Some(first) = shards.first() else { return Ok(()) };
         if shards.iter().any(|shard| shard.build != first.build) {
             return Err(MIXED_BUILDS.to_owned());
         }
 
-        let now = Self::new(options, &BTreeSet::new());
+        let now = Self::new(test, &BTreeSet::new());
         let derived = if now.build == first.build { &now.derived } else { &first.derived };
 
         let mut files = BTreeMap::new();

@@ -53,7 +53,7 @@ impl Processes {
 
 /// Returns whether a job that is to run in this process needs late clients. A process cannot repeat
 /// a run, because tokio's statics keep its descriptors, so a fork server tries the case first.
-pub(super) fn are_needed(name: &str, job: &Job) -> Result<bool, String> {
+pub(super) fn are_needed(job: &Job) -> Result<bool, String> {
     if !starts::of(&job.case).is_some_and(|start| start.only_loads) {
         return Ok(false);
     }
@@ -69,7 +69,9 @@ pub(super) fn are_needed(name: &str, job: &Job) -> Result<bool, String> {
         shown: Shown::default(),
     };
     let is_solo = false;
-    let servers = super::fork_servers(TestProgram::own(name), job.options.resumes_at, is_solo)?;
+    let program = TestProgram::own(&job.test.name);
+    let servers =
+        super::fork_servers(program, &job.test, job.test.preparation.resumes_at, is_solo)?;
     Ok(ask(&servers(Stdio::null), &request)?.needs_late_clients)
 }
 

@@ -299,7 +299,7 @@ impl Controls<'_> {
     /// Returns the case of a control. It keeps little of the original case, so that many cases can
     /// share one cached control.
     fn control_case(&self, ops: &[&Data]) -> ServiceCase {
-        let Self { case, engine: Processes { options, .. }, .. } = *self;
+        let Self { case, engine: Processes { test, .. }, .. } = *self;
         let mut control = starts::prefix(case).unwrap_or_else(|| ServiceCase {
             seed: Seed(0),
             heal_at: Duration::ZERO,
@@ -309,7 +309,7 @@ impl Controls<'_> {
             ..case.clone()
         });
         control.end_at = FINISH_TIMEOUT;
-        control.clients.give_up = options.call_timeout.unwrap_or_default().max(PATIENCE);
+        control.clients.give_up = test.times.call_timeout.unwrap_or_default().max(PATIENCE);
         control.settings.multi_thread = false;
 
         let targets = self.targets();
@@ -319,7 +319,7 @@ impl Controls<'_> {
         let count = (2 * case.calls.len()).next_power_of_two().max(MIN_REPEATS);
         let calls = round.cycle().take(count.max(targets.len() * ops.len()));
 
-        let at = START_TIME + options.startup_time.unwrap_or_default();
+        let at = START_TIME + test.times.startup_time.unwrap_or_default();
         let call =
             |(id, (to, op)): (u32, (_, &Data))| Call { id, at, client: 0, to, op: op.clone() };
         control.calls = (0..).zip(calls).map(call).collect();

@@ -22,10 +22,10 @@ pub use server::answer;
 
 use crate::execution;
 use crate::job::{Job, REPORT_TIME};
-use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Shown};
 use crate::scenario::races::Plan;
 use crate::scenario::{self, FirstRun};
+use crate::test::Test;
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::subject::{Error, SavedCase};
@@ -74,28 +74,27 @@ pub struct Limits {
 /// # Errors
 /// If the body never starts its clients, or `TRIBUNAL_SNAPSHOTS` is invalid.
 pub fn start(
-    name: &str,
+    test: &Test,
     body: Body<'_>,
     mut limits: Limits,
     prepared: Option<(Prepared, Vec<u8>)>,
     judge: Option<Arc<dyn Judge>>,
 ) -> Result<(Service, Arc<Processes>), Error> {
-    let mut options = options::current();
+    let name = &test.name;
     let mut preparation = FirstRun::default();
     if let Some((Prepared { names, run, .. }, disks)) = prepared {
         execution::import_disks(names, &disks).map_err(Error::NotStarted)?;
-        options.resumes_at = run.date;
         preparation = run;
     }
 
     // The command line may change the working directory later, so record it now.
-    let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
+    let program = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let mode = Mode::from_env().map_err(Error::Unsupported)?;
     execution::hide_outputs(outputs());
 
     #[expect(clippy::disallowed_methods, reason = "deadlines are in real time")]
     let began = std::time::Instant::now();
-    let mut service = declare(name, body, options, &limits)
+    let mut service = declare(test.resuming(preparation.date), body, &limits)
         .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
 
     // The setup steps ran in another process, but their results count as part of the first run.
@@ -103,7 +102,7 @@ pub fn start(
     service.first_run.facts.extend(preparation.facts);
     service.first_run.marks.extend(preparation.marks);
 
-    if service.options.adapts_deadline {
+    if service.test.times.adapts_deadline {
         let needed = Duration::from_secs(FIRST_RUNS_PER_CASE * began.elapsed().as_secs());
         limits.deadline = limits.deadline.max(needed);
     }
@@ -112,8 +111,8 @@ pub fn start(
     }
 
     // A Rust test performs its steps in the first run.
-    let resumes_at = options.resumes_at.or(service.first_run.date);
-    let servers = fork_servers(test, resumes_at, service.is_solo).map_err(Error::File)?;
+    let resumes_at = preparation.date.or(service.first_run.date);
+    let servers = fork_servers(program, test, resumes_at, service.is_solo).map_err(Error::File)?;
     let pools = Pools {
         quiet: servers(Stdio::null),
         loud: servers(Stdio::inherit),
@@ -136,26 +135,27 @@ pub fn start(
 /// Stores the prepared disks, and returns a function that creates a pool of fork servers for them.
 /// That function's argument opens the servers' standard error.
 fn fork_servers(
-    test: TestProgram,
+    program: TestProgram,
+    test: &Test,
     resumes_at: Option<u64>,
     is_solo: bool,
-) -> Result<impl Fn(OpenStream) -> Pool, String> {
+) -> Result<impl Fn(OpenStream) -> Pool + use<>, String> {
     let unstored = |error| format!("the prepared disks' temporary file: {error}");
     let disks = Arc::new(execution::store_disks().map_err(unstored)?);
 
     // Closures inherit the fork server's environment, so remove the proxy variables that the test
     // does not pass on. A system's programs get only the variables that its file passes on anyway.
-    let options = options::current();
-    let is_passed = |name: &str| options.variables.iter().any(|(passed, _)| *passed == name);
+    let is_passed =
+        |name: &str| test.environment.variables.iter().any(|(passed, _)| passed == name);
     let mut proxies = PROXY_VARIABLES.to_vec();
-    proxies.retain(|name| !options.client_kind.is_system() && !is_passed(name));
+    proxies.retain(|name| !test.has_driver() && !is_passed(name));
 
     Ok(move |stderr: OpenStream| {
-        let test = test.clone();
+        let program = program.clone();
         let disks = disks.clone();
         let proxies = proxies.clone();
         Pool::new(move || {
-            let mut server = test.start(Role::ForkServer, |command| {
+            let mut server = program.start(Role::ForkServer, |command| {
                 execution::disable_aslr(command.stderr(stderr()));
                 for name in &proxies {
                     command.env_remove(name);
@@ -178,9 +178,10 @@ fn fork_servers(
 }
 
 /// Returns the name and the fingerprint of the file that defines a test.
-fn source_of(Service { name, options, .. }: &Service) -> Option<(String, u64)> {
+fn source_of(test: &Test) -> Option<(String, u64)> {
+    let name = &test.name;
     let mut digest = Digest::default();
-    if options.client_kind.is_system() {
+    if test.has_file() {
         digest.write(&std::fs::read(name).ok()?);
         return Some((name.clone(), digest.value()));
     }
@@ -199,16 +200,10 @@ pub fn build_id() -> Option<u64> {
 }
 
 /// Runs the body without faults to learn what it declares, and checks the name in `limits.strace`.
-fn declare(
-    name: &str,
-    body: Body<'_>,
-    options: Options,
-    limits: &Limits,
-) -> Result<Service, String> {
+fn declare(test: Test, body: Body<'_>, limits: &Limits) -> Result<Service, String> {
     let service = execution::declare(
-        name,
         &|shared| body(Trial::on(shared)),
-        options,
+        test,
         Some(limits.deadline),
         limits.strace.as_deref(),
     )?;
@@ -230,12 +225,12 @@ fn declare(
 ///
 /// # Errors
 /// If the file is not a saved case of a service.
-pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict, String> {
+pub fn run_in_process(test: &Test, body: Body<'_>, path: &Path) -> Result<Verdict, String> {
     // Statics such as tokio's would carry over from one run to the next, so another process
     // prepares the disks.
-    let (prepared, disks) = prepare(name, None)?;
+    let (prepared, disks) = prepare(test, None)?;
     execution::import_images(prepared.images.clone())?;
-    run_here(name, body, path, (prepared, disks), Shown { echo: true, ..Shown::default() })
+    run_here(test, body, path, (prepared, disks), Shown { echo: true, ..Shown::default() })
 }
 
 /// Like [`run_in_process`], without the programs' output. The images must be loaded.
@@ -243,17 +238,17 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
 /// # Errors
 /// As for [`run_in_process`].
 pub fn inspect(
-    name: &str,
+    test: &Test,
     body: Body<'_>,
     path: &Path,
     prepared: Option<(Prepared, Vec<u8>)>,
 ) -> Result<Verdict, String> {
-    run_here(name, body, path, prepared.map_or_else(|| prepare(name, None), Ok)?, Shown::default())
+    run_here(test, body, path, prepared.map_or_else(|| prepare(test, None), Ok)?, Shown::default())
 }
 
 /// Runs the saved case at `path` in this process, on the prepared disks.
 fn run_here(
-    name: &str,
+    test: &Test,
     body: Body<'_>,
     path: &Path,
     (Prepared { names, run, .. }, disks): (Prepared, Vec<u8>),
@@ -265,24 +260,23 @@ fn run_here(
 
     execution::import_disks(names, &disks)?;
     execution::hide_outputs(outputs());
-    if options::current().is_journey() {
-        prepare::record(name, run.date)?;
+    if test.is_journey() {
+        prepare::record(&test.name, run.date)?;
     }
 
-    let options = Options { resumes_at: run.date, ..options::current() };
     let mut job = Job {
         case: saved.case,
-        options,
+        test: Arc::new(test.resuming(run.date)),
         course: Course::Planned,
         attempt: Attempt::default(),
         detail: Detail::Outcome,
         deadline: None,
         snapshots: None,
     };
-    job.attempt.has_late_clients = late_clients::are_needed(name, &job)?;
+    job.attempt.has_late_clients = late_clients::are_needed(&job)?;
 
     // This process cannot repeat the run with more time, so the final checks get all of it now.
-    if !options.client_kind.is_system() {
+    if !test.has_driver() {
         job.attempt.patience = Patience::Waits;
     }
 

@@ -11,9 +11,9 @@
 
 use super::Limits;
 use crate::execution;
-use crate::options::{self, Varied};
 use crate::protocol::{Opening, Prepared};
 use crate::scenario::FirstRun;
+use crate::test::{Test, Varied};
 use process_pool::test_program::{Role, TestProgram};
 use serde::de::DeserializeOwned;
 use std::process::Stdio;
@@ -45,7 +45,8 @@ struct Disks {
 ///
 /// # Errors
 /// If a step fails, or the helper ends without a reply.
-pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>), String> {
+pub fn prepare(test: &Test, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>), String> {
+    let name = &test.name;
     let (mut prepared, mut disks) = run_steps(name, limits, &[])?;
     if prepared.names.is_empty() {
         return Ok((prepared, disks));
@@ -60,8 +61,8 @@ pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>
 
     for setting in &settings {
         // A system that is prepared as a whole takes too long to prepare for each value.
-        let is_affordable = !options::current().prepares_system
-            && variants.len() * setting.values.len() <= MAX_VARIANTS;
+        let is_affordable =
+            !test.machines.prepares_system && variants.len() * setting.values.len() <= MAX_VARIANTS;
         let mut added = Vec::new();
         if is_affordable {
             let mut run = |values: &[usize]| {
@@ -148,7 +149,6 @@ fn run_steps(
     values: &[usize],
 ) -> Result<(Prepared, Vec<u8>), String> {
     let opening = Opening::Prepare {
-        name: name.to_owned(),
         images: execution::export_images(),
         deadline: limits.map(|limits| limits.deadline),
         strace: limits.and_then(|limits| limits.strace.clone()),
@@ -164,7 +164,7 @@ pub(super) fn record(name: &str, resumes_at: Option<u64>) -> Result<(), String> 
     let disks = stored.as_ref().map(|file| (file.names.clone(), file.path.clone()));
     let images = execution::export_images();
 
-    let opening = Opening::Record { name: name.to_owned(), disks, images, resumes_at };
+    let opening = Opening::Record { disks, images, resumes_at };
     let ((), bytes) = ask_helper(name, &opening)?;
     crate::recording::import(&bytes).map_err(|error| error.to_string())
 }

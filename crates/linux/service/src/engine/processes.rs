@@ -24,9 +24,9 @@ use super::requests::judging::Judge;
 use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::execution::masked;
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
-use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots, exact};
 use crate::scenario::{ServiceCase, scenes, starts, sweep};
+use crate::test::Test;
 use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
@@ -93,7 +93,7 @@ pub(super) struct Pools {
 /// The engine for services.
 #[derive(Debug)]
 pub struct Processes {
-    pub(super) options: Options,
+    pub(super) test: Arc<Test>,
     pub(super) workload: Workload,
     pub(super) limits: Limits,
     pub(super) pools: Pools,
@@ -280,15 +280,15 @@ impl Processes {
     ) -> Self {
         let memory = Memory { mode, ..Memory::default() };
         Self {
-            options: service.options,
+            test: service.test.clone(),
             workload: service.workload.clone(),
             limits,
             pools,
             ledger: service.ledger.clone(),
             shares_starts: service.shares_starts(),
-            usual_start: starts::usual(service).filter(|_| service.options.has_sweep),
+            usual_start: starts::usual(service).filter(|_| service.test.has_sweep()),
             idle_limit: service.idle_limit,
-            source: super::source_of(service),
+            source: super::source_of(&service.test),
             has_programs: service.runs_programs.into(),
             judge,
             service: OnceLock::new(),
@@ -494,7 +494,7 @@ impl Processes {
     pub(super) fn run(&self, request: Request) -> Ran {
         let mut ran = match self.judge.as_deref() {
             Some(judge) => self.run_judged(judge, &request),
-            None if self.options.client_kind.is_system() => {
+            None if self.test.has_driver() => {
                 self.check_recovery(&request, self.run_once(request.clone()))
             }
             None => self.check_liveness(&request, self.run_once(request.clone())),
@@ -502,7 +502,7 @@ impl Processes {
 
         ran = self.check_replacement(&request, ran);
 
-        if self.options.has_sweep {
+        if self.test.has_sweep() {
             add_sweep_facts(&request.case, &mut ran);
             describe_faults(&request.case, &mut ran);
         }

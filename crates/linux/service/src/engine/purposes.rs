@@ -46,7 +46,7 @@ impl Processes {
     /// heap addresses, which a snapshot changes.
     pub(crate) fn snapshots(&self) -> Snapshots {
         match self.shares_starts {
-            true if self.options.client_kind.is_system() => Snapshots::Trusted,
+            true if self.test.has_driver() => Snapshots::Trusted,
             true => Snapshots::Confirmed,
             false => Snapshots::None,
         }
@@ -133,7 +133,7 @@ impl Processes {
     pub(crate) fn inputs(&self, case: &ServiceCase) -> BTreeMap<String, String> {
         let mut all = inputs::of_disks();
         all.extend(self.source.clone().map(|(name, hash)| (name, inputs::fingerprint(hash))));
-        all.extend(inputs::of_environment(&self.options));
+        all.extend(inputs::of_environment(&self.test));
 
         if self.has_programs.load(Ordering::Relaxed) {
             let paths = self.input_paths(case).into_iter().filter(|(path, _)| path != LINKER_CACHE);
@@ -201,7 +201,7 @@ impl Processes {
     /// Returns the file that counts the passed neighbors of a saved case. Only systems have one.
     pub(crate) fn neighbors_file(&self, key: &str) -> Option<PathBuf> {
         let name = format!("{:016x}", node::mix(build_id()?, hash_bytes(key.as_bytes())));
-        self.options.client_kind.is_system().then(|| Path::new(NEIGHBORS).join(name))
+        self.test.has_file().then(|| Path::new(NEIGHBORS).join(name))
     }
 
     /// Returns the run that a report shows. A command that shows one case reuses its only run.

@@ -16,7 +16,6 @@ use super::processes::Processes;
 use crate::evidence::Fact;
 use crate::evidence::recovery::{self, Controls, Health, LIMIT, no_recovery};
 use crate::kinds::ALL_KINDS;
-use crate::options::ClientKind;
 use crate::protocol::{Attempt, Patience, Ran, Request};
 use crate::scenario::ServiceCase;
 use crate::scenario::config::Config;
@@ -71,7 +70,7 @@ impl Processes {
         let effective = effective_faults(&first);
         let exempt = self.exempt_faults().only(effective).without(request.attempt.omitted);
         let has_only_exempt_faults = !effective.is_empty() && exempt == effective;
-        let has_no_phase = !self.options.client_kind.is_program();
+        let has_no_phase = !self.test.has_client_programs();
         if self.is_recovery_off() || has_only_exempt_faults || has_no_phase {
             // The system need not recover. Final exits and `available_during` are still judged.
             first.observed.rounds.clear();
@@ -122,12 +121,12 @@ impl Processes {
     }
 
     fn is_recovery_off(&self) -> bool {
-        self.options.allow_unchecked.contains(&recovery::NAME)
+        self.test.rules.allows(recovery::NAME)
     }
 
     /// Returns the kinds of faults that `allow_unchecked` lists.
     fn exempt_faults(&self) -> Faults {
-        let names = self.options.allow_unchecked.iter();
+        let names = self.test.rules.allow_unchecked.iter();
         names.filter_map(|name| name.parse().ok()).fold(Faults::NONE, Faults::with)
     }
 
@@ -174,8 +173,7 @@ impl Processes {
             let attempt = Attempt { patience, ..request.attempt.clone() };
             self.run_once(Request { attempt, ..request.clone() })
         };
-        let has_final =
-            matches!(self.options.client_kind, ClientKind::Programs { has_final: true, .. });
+        let has_final = self.test.programs().is_some_and(|programs| programs.has_final);
 
         let mut ran = run(Patience::Repeats(Box::new(controls.clone())));
         match ran.outcome.verdict.clone() {

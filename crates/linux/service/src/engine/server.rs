@@ -5,25 +5,26 @@
 
 use crate::execution;
 use crate::job::Server;
-use crate::options::{self, Options};
 use crate::protocol::{Opening, Prepared, Reply, Request};
 use crate::recording;
+use crate::test::{Preparation, Test};
 use crate::trial::{Body, Trial};
 use process_pool::Exit;
 use process_pool::child::on_hangup;
 use process_pool::test_program::{Role, outputs};
 use std::io;
+use std::sync::Arc;
 
 /// Reads cases from the parent process until it hangs up, and runs each in a forked process.
 ///
 /// # Errors
 /// If a process cannot be forked, or a result cannot be sent.
-pub fn answer(body: Body<'_>) -> io::Result<()> {
+pub fn answer(test: &Test, body: Body<'_>) -> io::Result<()> {
     let body: execution::Body<'_> = &|shared| body(Trial::on(shared));
-    let mut server = Server { host: Role::ForkServer.connect()?, options: options::current() };
+    let host = Role::ForkServer.connect()?;
     execution::hide_outputs(outputs());
 
-    let opening = server.host.receive()?;
+    let opening = host.receive()?;
 
     // A task runs in this process and may take minutes, so it must end if the host goes away. For
     // cases, `fork_each` watches the host.
@@ -31,29 +32,27 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
         on_hangup(|| execution::exit(1));
     }
 
-    match opening {
+    let test = match opening {
         None => return Ok(()),
         Some((Opening::Serve(disks, images, resumes_at), attachment)) => {
             recording::import(&attachment)?;
-            server.options = Options { resumes_at, ..options::current() };
             execution::map_disks(disks)?;
             execution::import_images(images).map_err(io::Error::other)?;
+            Arc::new(test.resuming(resumes_at))
         }
-        Some((Opening::Record { name, disks, images, resumes_at }, _)) => {
+        Some((Opening::Record { disks, images, resumes_at }, _)) => {
             execution::map_disks(disks)?;
             execution::import_images(images).map_err(io::Error::other)?;
-            let options = Options { resumes_at, ..server.options };
-            let declared = execution::declare(&name, body, options, None, None);
-            return server.host.send(&declared.map(drop), &recording::export());
+            let declared = execution::declare(body, test.resuming(resumes_at), None, None);
+            return host.send(&declared.map(drop), &recording::export());
         }
-        Some((Opening::Prepare { name, images, deadline, strace, values }, _)) => {
+        Some((Opening::Prepare { images, deadline, strace, values }, _)) => {
             execution::import_images(images).map_err(io::Error::other)?;
-            let options = Options {
-                only_prepares: server.options.client_kind.is_program(),
-                prepared_values: values.leak(),
-                ..server.options
-            };
-            let declared = execution::declare(&name, body, options, deadline, strace.as_deref());
+            let only_prepares = test.has_client_programs();
+            let preparation =
+                Preparation { only_prepares, prepared_values: values, resumes_at: None };
+            let test = Test { preparation, ..test.clone() };
+            let declared = execution::declare(body, test, deadline, strace.as_deref());
 
             let (names, disks) = execution::export_disks();
             let images = execution::export_images();
@@ -62,12 +61,13 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
                 images,
                 run: declared.first_run,
                 hashes: execution::disk_hashes().into_iter().map(|(_, hash)| hash).collect(),
-                varied: if options.only_prepares { declared.varied } else { Vec::new() },
+                varied: if only_prepares { declared.varied } else { Vec::new() },
                 unvaried: Vec::new(),
             });
-            return server.host.send(&prepared, &disks);
+            return host.send(&prepared, &disks);
         }
-    }
+    };
+    let server = Server { host, test };
 
     // The host sends no request before this confirmation. Otherwise this process could buffer a
     // request that is meant for a child.

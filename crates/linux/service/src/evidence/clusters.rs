@@ -21,7 +21,7 @@ impl Campaign<'_> {
         let mut lines = Vec::from_iter(
             reached.map(|(fact, what)| format!("  {what} in {} of {all}", self.totals.cases(fact))),
         );
-        lines.extend(self.options.admin.iter().filter_map(|name| self.admin_line(name)));
+        lines.extend(self.test.admin().iter().filter_map(|name| self.admin_line(name)));
         lines
     }
 

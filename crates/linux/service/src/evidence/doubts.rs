@@ -9,6 +9,7 @@
 use super::rules::{Campaign, Reason};
 use super::statics::{self, StaticRole};
 use super::{Count, Evidence, Fact, recovery, strays};
+use crate::test::Rules;
 use explorer::story::plural;
 use serde::{Deserialize, Serialize};
 
@@ -205,12 +206,12 @@ impl Campaign<'_> {
 
 impl Evidence {
     /// Describes a doubt of this case that the case itself does not settle, unless it is `allowed`.
-    pub(crate) fn unsettled_doubt(&self, allowed: &[&str]) -> Option<String> {
+    pub(crate) fn unsettled_doubt(&self, rules: &Rules) -> Option<String> {
         let is_open = |doubt: &Doubt| match &doubt.settlement {
             Settlement::By(fact) => !self.facts.contains(fact),
             Settlement::Never | Settlement::ByOtherCases => true,
         };
         let mut doubts = self.facts.iter().filter_map(Fact::doubt).filter(is_open);
-        doubts.find(|doubt| !allowed.contains(&doubt.name.as_str())).map(|doubt| doubt.text)
+        doubts.find(|doubt| !rules.allows(&doubt.name)).map(|doubt| doubt.text)
     }
 }

@@ -7,7 +7,7 @@
 //! `engine::liveness`.
 
 use super::recovery::fingerprint;
-use crate::options::Options;
+use crate::test::Test;
 use crate::workload::Failure;
 use checkers::Anomaly;
 use node::NodeId;
@@ -28,10 +28,9 @@ impl FinalCheck {
     ///
     /// `allow_unchecked` turns it off. So does an entry of `ignore` that matches all of its
     /// failures, because each ignored failure would discard the other checks of its case.
-    pub(crate) fn is_on(self, options: &Options) -> bool {
+    pub(crate) fn is_on(self, test: &Test) -> bool {
         let signature = format!("progress / {}", self.class());
-        !options.allow_unchecked.contains(&self.name())
-            && !options.ignore.contains(&(&signature, ""))
+        !test.rules.allows(self.name()) && !test.rules.ignore.contains(&(signature, String::new()))
     }
 
     /// Returns the name with which `allow_unchecked` turns it off.

@@ -17,7 +17,7 @@
 
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::kinds::DESTRUCTIVE;
-use crate::options::{ClientKind, Options, Varied};
+use crate::test::{Test, Varied};
 use explorer::Report;
 use explorer::story::plural;
 use std::cmp::Reverse;
@@ -73,7 +73,7 @@ impl From<String> for Reason {
 pub(crate) struct Campaign<'a> {
     pub(crate) report: &'a Report,
     pub(crate) totals: &'a Totals,
-    pub(crate) options: Options,
+    pub(crate) test: &'a Test,
     /// The kinds of faults that it may generate.
     pub(crate) kinds: Faults,
     /// Each group of machines, with those of the kinds that can hit it.
@@ -116,7 +116,7 @@ impl Campaign<'_> {
 
     /// Returns whether `allow_unchecked` has this name.
     pub(super) fn allows(&self, name: &str) -> bool {
-        self.options.allow_unchecked.contains(&name)
+        self.test.rules.allows(name)
     }
 
     /// Returns a reason with this text, unless `allow_unchecked` has `name`. The reason cites the
@@ -152,7 +152,7 @@ impl Campaign<'_> {
     /// Returns `None` if at most one case has a verdict.
     pub(crate) fn undelivered(&self) -> Option<String> {
         let has_several_verdicts = self.report.cases > self.report.unknown + 1;
-        if !self.options.client_kind.is_program() || !has_several_verdicts {
+        if !self.test.has_client_programs() || !has_several_verdicts {
             return None;
         }
 
@@ -178,8 +178,7 @@ impl Campaign<'_> {
 
     /// Returns a reason if the test has a checker of histories, and only other checks saw results.
     fn idle_checker(&self) -> Option<Reason> {
-        let has_history =
-            matches!(self.options.client_kind, ClientKind::Programs { has_history: true, .. });
+        let has_history = self.test.programs().is_some_and(|programs| programs.has_history);
         let is_idle = has_history && self.totals.checked_by(|check| *check == Check::History) == 0;
         // If nothing else has checked anything either, that is the reason to report.
         if !is_idle || self.nothing_checked().is_some() {
@@ -267,8 +266,9 @@ impl Campaign<'_> {
     /// all cases checked nothing. For example, if clients never reconnect after a crash, no result
     /// can show that the crash has lost data.
     fn unchecked_faults(&self) -> Vec<Reason> {
-        let is_allowed =
-            |kind| self.options.allow_unchecked.iter().any(|allowed| allowed.parse() == Ok(kind));
+        let is_allowed = |kind| {
+            self.test.rules.allow_unchecked.iter().any(|allowed| allowed.parse() == Ok(kind))
+        };
 
         let mut reasons = Vec::new();
         for hit in self.totals.checks.keys().flatten().filter(|hit| !is_allowed(hit.kind)) {
@@ -312,7 +312,7 @@ impl Campaign<'_> {
             return format!("Most often {}", self.with_entries(IGNORED));
         }
 
-        let advice = match self.options.client_kind.is_system() {
+        let advice = match self.test.has_file() {
             true => "Read the state in `final`, and check that machines and clients recover",
             false => {
                 "Read the state after `heal`. If a node is slow to start, set `startup_time`. \
@@ -332,8 +332,7 @@ impl Campaign<'_> {
     /// above half, such as 56 of 100. A script injects the same faults in each case, so with one,
     /// even a short campaign is enough if all its cases agree.
     pub(super) fn is_most(&self, cases: u64, all: u64) -> bool {
-        let is_scripted =
-            self.options.client_kind.is_system() && self.totals.has(&Fact::ScriptedFault);
+        let is_scripted = self.test.has_driver() && self.totals.has(&Fact::ScriptedFault);
         // For `all` tosses of a fair coin, the standard deviation is half the root of `all`.
         let is_clear_majority = all >= MIN_CASES && 2 * cases > all + all.isqrt();
         (is_scripted && cases == self.report.cases) || is_clear_majority
@@ -341,10 +340,10 @@ impl Campaign<'_> {
 
     /// Returns the reasons why some faults had no effect, or none that a check could have seen.
     fn missed_faults(&self) -> Vec<String> {
-        let Self { report, totals, options, .. } = self;
+        let Self { report, totals, test, .. } = self;
         let tally = |kind: FaultKind| report.faults.get(kind.name()).copied().unwrap_or_default();
         let mut reasons = Vec::new();
-        let advice = match options.client_kind.is_system() {
+        let advice = match test.has_file() {
             true => "make the clients run longer",
             false => "call `serve` before `clients`, set a longer `fault_period`",
         };
@@ -371,7 +370,8 @@ impl Campaign<'_> {
             reasons.push(format!("no fault took effect, because {NO_TRAFFIC}"));
         }
 
-        if options.io_errors && report.cases >= IO_ERROR_CASES && !totals.has(&Fact::IoError) {
+        if test.machines.io_errors && report.cases >= IO_ERROR_CASES && !totals.has(&Fact::IoError)
+        {
             reasons.push(format!(
                 "no I/O error hit a call in {} cases: keep the service's data on its machine's \
                  disk, or leave out `io_errors`",
@@ -384,20 +384,20 @@ impl Campaign<'_> {
     /// Returns a reason if a fault that the test asks for has never been tested: none took effect,
     /// no machine was upgraded, or no operation ended under the faults of `available_during`.
     fn missed_service_faults(&self) -> Option<String> {
-        let Self { report, totals, options, kinds, .. } = self;
+        let Self { report, totals, test, kinds, .. } = self;
         let has_hit = |kind| totals.has(&Fact::Hit(kind));
         let is_wanted = |kind: &FaultKind| kinds.has(*kind) || totals.has(&Fact::Drawn(*kind));
         let wanted: Vec<_> =
             Faults::SERVICE.iter().filter(is_wanted).map(FaultKind::name).collect();
         let has_effect = totals.has(&Fact::Effect) || Faults::SERVICE.iter().any(has_hit);
         let upgrade = FaultKind::Upgrade;
-        let available = options.available_during;
+        let available = &test.rules.available_during;
         let is_long = report.cases >= RARE_KIND_CASES;
 
         // Decide whether `available_during` should have judged an operation by now. If the test
         // lists one of its kinds, that takes a long campaign. If it lists only others, more cases
         // cannot help. A test without any faults is exempt, because it is only being tried out.
-        let is_overdue = match kinds.only(options.available_kinds()).is_empty() {
+        let is_overdue = match kinds.only(test.available_kinds()).is_empty() {
             true => !kinds.is_empty() || totals.has(&Fact::ScriptedFault),
             false => is_long,
         };
@@ -431,7 +431,7 @@ impl Campaign<'_> {
 
     /// Returns whether `available_during` has judged no operation.
     pub(crate) fn lacks_availability(&self) -> bool {
-        !self.options.available_kinds().is_empty() && !self.totals.has(&Fact::Available)
+        !self.test.available_kinds().is_empty() && !self.totals.has(&Fact::Available)
     }
 
     fn is_reached(&self, mark: &str) -> bool {
@@ -455,7 +455,7 @@ impl Campaign<'_> {
     fn missed_marks(&self) -> Vec<String> {
         let mut reasons = Vec::new();
         // A Rust test's executable also declares the assertions that are meant for its other tests.
-        for id in self.unreached_assertions().filter(|_| self.options.client_kind.is_system()) {
+        for id in self.unreached_assertions().filter(|_| self.test.has_driver()) {
             reasons.push(format!(
                 "the assertion {id:?} was never reached, or never true: run more `seeds`, or add \
                  the faults or operations that lead to it"
@@ -469,7 +469,7 @@ impl Campaign<'_> {
                 reasons.push(format!("no request of a client matches {what}: correct `duplicate`"));
             }
         }
-        for mark in self.options.marks.iter().filter(|mark| !self.is_reached(mark)) {
+        for mark in self.test.rules.marks.iter().filter(|mark| !self.is_reached(mark)) {
             reasons.push(format!(
                 "mark {mark:?} was not reached in {} cases: run more `seeds`, or add the faults \
                  or operations that lead to it",

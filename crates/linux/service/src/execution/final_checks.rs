@@ -88,7 +88,7 @@ impl SharedRun {
     /// usually the verdict, so it ends that run's checks.
     async fn find_suspicions(&self, is_patient: bool) -> Vec<Suspicion> {
         let excused = self.state().binding.excused();
-        let checks_recovery = FinalCheck::Recovery.is_on(self.options());
+        let checks_recovery = FinalCheck::Recovery.is_on(self.test());
         let connections = control::connection_count();
         let goes_on = |found: &[Suspicion]| !is_patient || found.is_empty();
         let mut found = Vec::new();
@@ -97,8 +97,8 @@ impl SharedRun {
             found.extend(self.check_answers(if is_patient { LIMIT } else { BRIEF }).await);
         }
         // This precedes the further requests, because one could wake a task that is stuck.
-        if FinalCheck::Abandoned.is_on(self.options()) && goes_on(&found) {
-            let limit = self.options().finish_timeout.unwrap_or(FINISH_TIMEOUT);
+        if FinalCheck::Abandoned.is_on(self.test()) && goes_on(&found) {
+            let limit = self.test().times.finish_timeout.unwrap_or(FINISH_TIMEOUT);
             let is_brief = !is_patient || excused.has_open_requests;
             let limit = if is_brief { limit.min(BRIEF) } else { limit };
             let suspicion = self.check_connections(connections, limit).await;
@@ -215,7 +215,7 @@ impl SharedRun {
 fn has_final_checks(State { input, clients, findings, .. }: &State) -> bool {
     !input.calls().is_empty()
         && clients.workload.is_some()
-        && !input.is_system()
+        && !input.test.has_driver()
         && !findings.has_verdict()
         && !panics::has_failed()
         && !findings.is_in_overtime()

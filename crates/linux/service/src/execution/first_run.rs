@@ -13,13 +13,13 @@ use super::solo::SoloTest;
 use super::state::{Body, SharedRun, State};
 use super::story::start_logs::explain_start;
 use crate::evidence::Fact;
-use crate::options::{NOON, Options};
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{FirstRun, Service};
+use crate::test::{NOON, Test};
 use checkers::{Anomaly, Verdict};
 use explorer::Expected;
 use kernel::{Config, control};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use world::Faults;
 use world::parts::nanos;
@@ -29,20 +29,21 @@ use world::parts::nanos;
 /// # Errors
 /// If the body ends or fails before that.
 pub(crate) fn declare(
-    name: &str,
     body: Body<'_>,
-    options: Options,
+    test: Test,
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
+    let test = Arc::new(test);
+    let name = &test.name;
     let run = OnceLock::new();
-    let declared = configure(&options, deadline, strace)
-        .and_then(|config| simulate(body, options, config, &run))
+    let declared = configure(&test, deadline, strace)
+        .and_then(|config| simulate(body, &test, config, &run))
         .and_then(|(shared, verdict)| describe(name, &mut shared.state(), verdict));
 
     let mut service = declared.map_err(|mut why| {
         if let Some(state) = run.get().and_then(SharedRun::try_state)
-            && state.input.is_system()
+            && state.input.test.has_driver()
         {
             why += &explain_start(&state, name);
         }
@@ -62,23 +63,23 @@ pub(crate) fn declare(
 
 /// Returns the settings with which the kernel starts the run.
 fn configure(
-    options: &Options,
+    test: &Test,
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Config, String> {
-    for (call, error) in options.unsimulated {
+    for (call, error) in &test.machines.unsimulated {
         kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
     }
 
     Ok(Config {
         deadline,
         strace: strace.map(str::to_owned),
-        mask: Secrets::for_kernel(options),
-        unsimulated: options.unsimulated,
+        mask: Secrets::for_kernel(test),
+        unsimulated: test.machines.unsimulated.clone(),
         snapshots: true,
-        date: Some(options.resumes_at.or(options.date).unwrap_or(NOON)),
-        logs_host_reads: options.only_prepares,
-        extends_deadline: options.adapts_deadline,
+        date: Some(test.preparation.resumes_at.or(test.machines.date).unwrap_or(NOON)),
+        logs_host_reads: test.preparation.only_prepares,
+        extends_deadline: test.times.adapts_deadline,
         ..Config::default()
     })
 }
@@ -87,13 +88,13 @@ fn configure(
 /// caller can inspect it if the simulation halts.
 fn simulate(
     body: Body<'_>,
-    options: Options,
+    test: &Arc<Test>,
     config: Config,
     run: &OnceLock<SharedRun>,
 ) -> Result<(SharedRun, Verdict), String> {
     let simulation = || {
-        let shared = run.get_or_init(|| SharedRun::new(None, options)).clone();
-        if options.may_be_solo() {
+        let shared = run.get_or_init(|| SharedRun::new(None, test.clone())).clone();
+        if test.may_be_solo() {
             control::watch_for_deadlock();
         }
 
@@ -116,7 +117,7 @@ fn simulate(
 fn has_learned_enough(shared: &SharedRun) -> bool {
     let mut state = shared.state();
     // This run has no time limit, so a body that polls its own copy of a static would never end.
-    let limit = state.input.options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
+    let limit = state.input.test.times.finish_timeout.unwrap_or(FINISH_TIMEOUT);
     if kernel::now() > nanos(limit)
         && let Some(why) = statics::awaited()
     {
@@ -134,11 +135,12 @@ fn conclude(state: &mut State, verdict: &mut Verdict) {
         state.clients.solo.ended_at.get_or_insert(kernel::now());
     }
     // A body that waits for a node's static never starts its clients.
-    if state.findings.verdict().is_some_and(Verdict::is_violated) && !state.input.is_system() {
+    if state.findings.verdict().is_some_and(Verdict::is_violated) && !state.input.test.has_driver()
+    {
         *verdict = state.findings.take_verdict().unwrap_or(Verdict::Holds);
     }
-    if verdict.is_violated() && !state.input.options.may_be_solo() {
-        statics::check(&state.input.options, &mut state.findings, verdict);
+    if verdict.is_violated() && !state.input.test.may_be_solo() {
+        statics::check(&state.input.test, &mut state.findings, verdict);
     }
     strays::check_first_run(state);
     state.catch_up();
@@ -184,15 +186,15 @@ fn last_call(state: &State) -> Duration {
 
     // A system's start takes a little longer in some cases.
     let margin = time / 4 + Duration::from_millis(5);
-    if state.input.is_system() { time + margin } else { time }
+    if state.input.test.awaits_startup() { time + margin } else { time }
 }
 
 /// Builds the [`Service`] from the first run's declarations. `verdict` is the body's result.
 fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, String> {
-    let options = state.input.options;
+    let test = state.input.test.clone();
     let mut failures = take_failures(state, &verdict)?;
 
-    let is_solo = options.may_be_solo()
+    let is_solo = test.may_be_solo()
         && !state.clients.are_declared()
         && !matches!(verdict, Verdict::Unknown(_));
     let solo = is_solo.then(|| SoloTest::declare(state)).transpose()?;
@@ -224,8 +226,8 @@ fn describe(name: &str, state: &mut State, verdict: Verdict) -> Result<Service, 
 
     Ok(Service {
         name: name.to_owned(),
-        options: options.with_recording(),
-        date: options.date.unwrap_or(NOON),
+        test: Arc::new(test.resuming(test.preparation.resumes_at)),
+        date: test.machines.date.unwrap_or(NOON),
         groups: state.topology.groups().to_vec(),
         varies_starts: state.driven.varies_starts || !state.input.varied().is_empty(),
         varied: state.input.varied().to_vec(),

@@ -53,7 +53,7 @@ pub(crate) use machines::disk_transfer::{
 };
 pub(crate) use machines::jobs::exec_here;
 pub(crate) use run::run;
-pub use secrets::{mask_credentials, mask_signature};
+pub use secrets::{hide_secrets, mask_credentials, mask_signature};
 pub(crate) use secrets::{mask_saved_case, masked};
 pub(crate) use state::{Body, SharedRun};
 pub(crate) use story::logs::capture_logs;
@@ -66,7 +66,7 @@ pub(crate) use tokio::time::sleep;
 /// If the package's lock file cannot be read.
 #[expect(unsafe_code, reason = "an in-process node reads the real process's environment")]
 pub fn prepare_process(
-    test: &str,
+    test: &crate::test::Test,
     package: &std::path::Path,
     body: &[*const ()],
 ) -> Result<(), String> {
@@ -74,7 +74,7 @@ pub fn prepare_process(
         // SAFETY: the only other thread is libtest's, which waits for this one.
         unsafe { std::env::set_var(name, value) };
     }
-    if !crate::options::current().is_plain {
+    if !test.is_plain() {
         findings::statics::separate(test, package, body)?;
     }
     Ok(())

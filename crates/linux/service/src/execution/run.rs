@@ -60,7 +60,7 @@ const FAILED_SYNC_NOTE: &str = "\n  note     this case has the fault failed_sync
 /// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process
 /// for each further job that `server` has for them.
 pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
-    let has_secrets = Secrets::for_kernel(&job.options).is_some();
+    let has_secrets = Secrets::for_kernel(&job.test).is_some();
     let mut ran = run_unmasked(body, job, shown, server);
     if has_secrets {
         SECRETS.mask_run(&mut ran);
@@ -95,7 +95,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
             ended.insert(simulate(body, &order, &shown, has_sources));
 
         // If the service's destructors halt the simulation, the outcome stands.
-        if has_sources && !shared.options().client_kind.is_system() {
+        if has_sources && !shared.test().has_driver() {
             shared.explain(&mut outcome.verdict, &package);
         }
     };
@@ -237,14 +237,14 @@ fn collect_facts(state: &mut State, ended_at: u64) {
 fn decide(state: &mut State, of_body: Verdict) -> Verdict {
     let State { input, faults, clients, trace, findings, .. } = state;
     let mut verdict = trace.final_verdict().or(findings.take_verdict()).unwrap_or(of_body);
-    statics::check(&input.options, findings, &mut verdict);
+    statics::check(&input.test, findings, &mut verdict);
     strays::check_strays(findings, &mut verdict);
 
     for anomaly in failures_of(&mut verdict, &mut clients.answers) {
-        if let Some(panic) = trace.first_panic.as_ref().filter(|_| !input.options.is_plain) {
+        if let Some(panic) = trace.first_panic.as_ref().filter(|_| !input.test.is_plain()) {
             anomaly.message += &format!("\n  note     the first panic was earlier: {panic}");
         }
-        if faults.plan.effects().has(FaultKind::FailedSync) && !input.is_system() {
+        if faults.plan.effects().has(FaultKind::FailedSync) && !input.test.has_driver() {
             anomaly.message += FAILED_SYNC_NOTE;
         }
         if let Some(case) = input.case() {

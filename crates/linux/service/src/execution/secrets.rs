@@ -17,15 +17,15 @@ pub use credentials::mask_credentials;
 pub(crate) use saved::mask_saved_case;
 
 use crate::evidence::Fact;
-use crate::options::{self, Options};
 use crate::protocol::Ran;
+use crate::test::{Environment, Test};
 use checkers::{Anomaly, Verdict};
 use credentials::credentials;
 use escapes::{Decoded, Reading, base64_forms};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 use wire::opaque;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
@@ -42,18 +42,27 @@ const MIN_DECODED_LEN: usize = 4;
 /// The bits of an index in [`Secrets::starts`].
 const START_BITS: u32 = 18;
 
-/// The secrets of this process's trial.
+/// The values from outside that this process's test has. A process runs only one test, and masks
+/// text in places that have no other access to it, such as the kernel.
+static ENVIRONMENT: OnceLock<Environment> = OnceLock::new();
+
+/// The secrets among those values.
 pub(in crate::execution) static SECRETS: LazyLock<Secrets> =
-    LazyLock::new(|| Secrets::new(&options::current()));
+    LazyLock::new(|| Secrets::new(ENVIRONMENT.get_or_init(Environment::default)));
+
+/// Makes this process mask a test's secrets. Call it before anything is masked.
+pub fn hide_secrets(test: &Test) {
+    assert!(ENVIRONMENT.set(test.environment.clone()).is_ok(), "text was masked too early");
+}
 
 /// Returns a text without the secrets of this process's trial.
 pub fn masked(text: &str) -> String {
     SECRETS.masked(text)
 }
 
-/// Masks a signature as a run with these options would.
-pub fn mask_signature(options: &Options, signature: &str) -> String {
-    Secrets::new(options).masked_signature(signature)
+/// Masks a signature as a run of this test would.
+pub fn mask_signature(test: &Test, signature: &str) -> String {
+    Secrets::new(&test.environment).masked_signature(signature)
 }
 
 /// A set of secrets, with an index for finding their pieces.
@@ -68,12 +77,12 @@ pub(in crate::execution) struct Secrets {
     /// Whether a secret has fewer than four bytes, so that the index cannot be used.
     has_tiny_value: bool,
     /// The machines' names, which are not masked even if they occur in a secret.
-    hosts: &'static [&'static str],
+    hosts: Vec<String>,
 }
 
 /// One reading of a secret value.
 struct Secret {
-    name: &'static str,
+    name: String,
     /// How many earlier secrets have the same name, as two passwords in one variable do.
     namesakes: usize,
     /// Whether a short piece is left unmasked if it is exactly one word of the value. Otherwise
@@ -101,7 +110,7 @@ impl Found<'_> {
     /// Returns a one-word replacement that identifies the secret and the piece, such as `A_0to10`
     /// for the first ten bytes of `A`, or `A_no2` for the second secret named `A`.
     fn distinct_name(&self) -> String {
-        let mut parts = vec![self.secret.name.to_owned()];
+        let mut parts = vec![self.secret.name.clone()];
         if self.secret.namesakes > 0 {
             parts.push(format!("no{}", self.secret.namesakes + 1));
         }
@@ -113,7 +122,7 @@ impl Found<'_> {
 }
 
 impl Secret {
-    fn new(name: &'static str, value: &str, namesakes: usize, reading: Reading) -> Option<Self> {
+    fn new(name: &str, value: &str, namesakes: usize, reading: Reading) -> Option<Self> {
         let mut bytes = Vec::new();
         let mut edges = BTreeSet::from([0]);
         for line in value.lines() {
@@ -130,7 +139,15 @@ impl Secret {
         for (offset, piece) in bytes.windows(MIN_LEN.min(bytes.len())).enumerate() {
             pieces.entry(piece.to_vec()).or_default().push(offset);
         }
-        Some(Self { name, namesakes, spares_words: false, reading, bytes, edges, pieces })
+        Some(Self {
+            name: name.to_owned(),
+            namesakes,
+            spares_words: false,
+            reading,
+            bytes,
+            edges,
+            pieces,
+        })
     }
 
     /// Returns whether a piece is one of several words in the value.
@@ -181,34 +198,31 @@ fn cut_login(text: &mut String) -> &mut String {
 }
 
 impl Secrets {
-    fn new(options: &Options) -> Self {
-        let mut all = [options.variables, options.secrets].concat();
+    fn new(Environment { variables, secrets, hosts, .. }: &Environment) -> Self {
+        let all = variables.iter().chain(secrets).map(|(name, value)| (&**name, &**value));
+        let mut all = Vec::from_iter(all);
         let encoded = Vec::from_iter(all.iter().map(|&(name, value)| (name, base64_forms(value))));
         for (name, forms) in &encoded {
             all.extend(forms.iter().map(|form| (*name, form.as_str())));
         }
-        let mut secrets = Self::of(&all, options.hosts, &[Reading::Quoted, Reading::Encoded]);
+        let mut secrets = Self::of(&all, hosts, &[Reading::Quoted, Reading::Encoded]);
 
         // A value that only looks like a secret may consist of ordinary words. One that the test
         // lists is masked in any case.
         for secret in &mut secrets.values {
-            secret.spares_words = options.variables.iter().all(|(name, _)| *name != secret.name);
+            secret.spares_words = variables.iter().all(|(name, _)| *name != secret.name);
         }
         secrets
     }
 
-    fn of(
-        all: &[(&'static str, &str)],
-        hosts: &'static [&'static str],
-        readings: &[Reading],
-    ) -> Self {
+    fn of(all: &[(&str, &str)], hosts: &[String], readings: &[Reading]) -> Self {
         let starts = vec![false; 1 << START_BITS];
         let mut secrets = Self {
             values: Vec::new(),
             starts,
             by_start: BTreeMap::new(),
             has_tiny_value: false,
-            hosts,
+            hosts: hosts.to_vec(),
         };
         for (index, &(name, value)) in all.iter().enumerate() {
             let namesakes = all[..index].iter().filter(|(other, _)| *other == name).count();
@@ -235,15 +249,15 @@ impl Secrets {
     }
 
     /// Returns [`Config::mask`](kernel::Config::mask).
-    pub(in crate::execution) fn for_kernel(options: &Options) -> Option<fn(&mut String)> {
-        let count = options.variables.len() + options.secrets.len();
-        (count > 0 || options.requests.is_some()).then_some(|text| SECRETS.mask(text))
+    pub(in crate::execution) fn for_kernel(test: &Test) -> Option<fn(&mut String)> {
+        let count = test.environment.variables.len() + test.environment.secrets.len();
+        (count > 0 || test.requests().is_some()).then_some(|text| SECRETS.mask(text))
     }
 
     /// Replaces each secret in a text by its variable's name.
     pub(in crate::execution) fn mask(&self, text: &mut String) {
         for secrets in [self].into_iter().chain(&*credentials()) {
-            secrets.replace(text, |found| found.secret.name.to_owned());
+            secrets.replace(text, |found| found.secret.name.clone());
         }
     }
 
@@ -323,7 +337,7 @@ impl Secrets {
                 Some(Found { secret, piece, place })
             });
 
-            let longest = candidates.max_by_key(|found| (found.piece.len(), found.secret.name));
+            let longest = candidates.max_by_key(|found| (found.piece.len(), &found.secret.name));
             match longest.filter(|found| !self.is_host(text, found.place.clone())) {
                 Some(found) => {
                     start += found.piece.len();
@@ -461,7 +475,8 @@ mod tests {
 
     fn mask(value: &str, text: &str) -> String {
         let readings = [Reading::Quoted, Reading::Encoded];
-        Secrets::of(&[("TOKEN", value)], &["payments-service", "postgres"], &readings).masked(text)
+        let hosts = ["payments-service".to_owned(), "postgres".to_owned()];
+        Secrets::of(&[("TOKEN", value)], &hosts, &readings).masked(text)
     }
 
     #[test]
@@ -480,8 +495,9 @@ mod tests {
 
     #[test]
     fn a_word_of_a_secret_is_still_an_ordinary_word() {
-        let options = Options { secrets: &[("KEY", "dev-orders-1")], ..Options::default() };
-        let masked = Secrets::new(&options).masked(r#"{"orders": "dev-orders-1"}"#);
+        let mut test = Test::default();
+        test.environment.secrets.push(("KEY".into(), "dev-orders-1".into()));
+        let masked = Secrets::new(&test.environment).masked(r#"{"orders": "dev-orders-1"}"#);
         assert_eq!(masked, r#"{"orders": "$KEY"}"#);
     }
 

@@ -104,7 +104,7 @@ impl SharedRun {
     #[expect(unsafe_code, reason = "a scoped thread would be joined, even if it never ends")]
     pub(super) async unsafe fn run_body(&self, body: Body<'_>) -> Verdict {
         // A plain test's body is Tribunal's own wrapper, which calls `run_alone` itself.
-        if self.options().is_plain || !self.state().input.settings().solo {
+        if self.test().is_plain() || !self.state().input.settings().solo {
             return body(self.clone()).await;
         }
 
@@ -114,7 +114,7 @@ impl SharedRun {
         let body = unsafe { std::mem::transmute::<Body<'_>, Body<'static>>(body) };
         let shared = self.clone();
         let thread = self.on_tester(thread::Builder::new(), move || {
-            let runtime = &mut runtimes::builder(shared.options().multi_thread);
+            let runtime = &mut runtimes::builder(shared.test().multi_thread());
             shared.count_overtime(runtime);
             shared.run_main(shared.tester(), runtime, async { body(shared.clone()).await })
         });
@@ -155,7 +155,7 @@ impl SharedRun {
 
         let machine = self.state().topology.kernel_id(node);
         let incarnation = self.state().topology[node].incarnation;
-        let limit = kernel::now() + nanos(self.options().time_to_start());
+        let limit = kernel::now() + nanos(self.test().time_to_start());
         let shared = self.clone();
         kernel::start(kernel::Id::TEST, move || {
             let is_starting =
@@ -178,12 +178,12 @@ impl SharedRun {
         self.state().clients.solo.ended_at.get_or_insert(kernel::now());
 
         // This run ends when the clients start, which a concurrent future may still do.
-        if !self.options().may_be_solo() {
+        if !self.test().may_be_solo() {
             tokio::time::sleep(FINISH_TIMEOUT).await;
             return self.state().found(Verdict::Unknown(HEALS_FIRST.into()));
         }
         if self.state().topology.tester().is_none() && !self.state().faults.is_healed() {
-            tokio::time::sleep(HEAL_GRACE.max(self.options().time_to_start())).await;
+            tokio::time::sleep(HEAL_GRACE.max(self.test().time_to_start())).await;
 
             // Pause the machines for the rest of the wait, because simulating minutes of heartbeats
             // could exceed the real-time deadline.

@@ -5,9 +5,8 @@
 //! Runs are too expensive for statistics, so this first tries the moment of the last fault, and
 //! bisects only if that is wrong.
 
-use crate::scenario::ServiceCase;
 use checkers::Verdict;
-use explorer::simulator::typed;
+use explorer::simulator::AnyCase;
 use explorer::subject::FailingRun;
 use explorer::why::{Futures, Turning, last_fault};
 use std::collections::BTreeMap;
@@ -25,13 +24,12 @@ const FEW_CONTINUATIONS: u32 = 4;
 const GUESSES: [usize; 3] = [1, 0, 2];
 
 /// Runs a case up to a time in nanoseconds, and from there with another seed.
-pub(crate) type Branch<'a> = &'a dyn Fn(&ServiceCase, u64, u64) -> Verdict;
+pub(crate) type Branch<'a> = &'a dyn Fn(&AnyCase, u64, u64) -> Verdict;
 
 /// Runs the continuations of a failing run, each at most once.
 pub(super) struct Continuations<'a> {
     run: &'a FailingRun<'a>,
     branch: Branch<'a>,
-    case: ServiceCase,
     is_slow: bool,
     /// The time of each branch point. A run can branch only between events with different times.
     times: Vec<u64>,
@@ -45,7 +43,7 @@ impl<'a> Continuations<'a> {
         times.extend(run.events.iter().map(|event| event.at + 1));
         times.dedup();
 
-        Self { run, branch, case: typed(&run.case), is_slow, times, known: BTreeMap::new() }
+        Self { run, branch, is_slow, times, known: BTreeMap::new() }
     }
 
     /// Returns the results at the two adjacent branch points where the search ends.
@@ -102,8 +100,8 @@ impl<'a> Continuations<'a> {
 
     fn fails(&mut self, point: usize, number: u32) -> bool {
         *self.known.entry((point, number)).or_insert_with(|| {
-            let seed = node::mix(self.case.seed.0, number.into());
-            self.run.recurs_in(&(self.branch)(&self.case, self.times[point], seed))
+            let seed = node::mix(self.run.case.seed.0, number.into());
+            self.run.recurs_in(&(self.branch)(&self.run.case, self.times[point], seed))
         })
     }
 }

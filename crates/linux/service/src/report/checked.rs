@@ -50,7 +50,7 @@ impl Campaign<'_> {
     /// Returns the number of cases with each kind of check.
     pub(super) fn checks(&self) -> Vec<(&'static str, u64)> {
         let totals = self.totals;
-        let judged = if self.options.requests.is_some() {
+        let judged = if self.test.requests().is_some() {
             "the replies and the state"
         } else {
             "the history"
@@ -78,8 +78,8 @@ impl Campaign<'_> {
 
     /// Formats when the faults of a system have begun and ended, at the latest.
     pub(super) fn fault_period_line(&self) -> Option<String> {
-        let Self { totals, options, .. } = self;
-        if totals.last_fault == 0 || totals.faults_end == 0 || !options.client_kind.is_system() {
+        let Self { totals, test, .. } = self;
+        if totals.last_fault == 0 || totals.faults_end == 0 || !test.has_file() {
             return None;
         }
 

@@ -43,27 +43,27 @@ impl Campaign<'_> {
             Fact::Replicates(group) => Some(format!("`servers = {group:?}`")),
             _ => None,
         }));
-        if groups.is_empty() || self.options.servers.is_some() || self.options.requests.is_some() {
+        if groups.is_empty() || self.test.servers().is_some() || self.test.requests().is_some() {
             return None;
         }
 
         // `servers` helps only with the systematic search, which needs clients that can wait for
         // their calls.
-        if self.options.has_sweep {
+        if self.test.has_sweep() {
             return Some(format!(
                 "failovers: the search waits for them only if it chooses each client's server. \
                  Set {} in [workload]",
                 groups.join(" or ")
             ));
         }
-        let has_none = self.failovers().cases == 0 && !self.options.client_kind.is_system();
+        let has_none = self.failovers().cases == 0 && !self.test.has_driver();
         has_none.then(|| "failovers: no case had one".to_owned())
     }
 
     /// Returns a warning if a search has aimed at failovers, and has passed without one.
     pub(super) fn failover_warning(&self) -> Option<String> {
         let is_search = self.report.cases > 1 && !self.kinds.only(AIMED_KINDS).is_empty();
-        let has_aimed = is_search && self.options.servers.is_some() && self.has_replicas;
+        let has_aimed = is_search && self.test.servers().is_some() && self.has_replicas;
         let has_missed = self.report.findings.is_empty() && self.failovers().cases == 0;
 
         (has_aimed && has_missed).then(|| {

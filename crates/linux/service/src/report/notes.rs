@@ -1,6 +1,6 @@
 //! The notes on a failure that may be the harness's doing, and the advice on an unknown verdict.
 
-use crate::options::Options;
+use crate::test::Test;
 use explorer::{Counterexample, Report};
 
 /// The note on a failure whose clients learn only the number of their operations.
@@ -18,21 +18,21 @@ pub(crate) fn advise(report: &mut Report) {
 
 /// Returns a warning to print with a violation that may be an artifact: of preparing a system, or
 /// of shrinking a client program's operations.
-pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String> {
-    if options.requests.is_some() {
+pub(crate) fn note(failure: &Counterexample, test: &Test) -> Option<String> {
+    if test.requests().is_some() {
         return None;
     }
 
     let (calls_before, _) = failure.before;
     let (calls, faults) = failure.after;
-    if options.prepares_system && faults == 0 {
+    if test.machines.prepares_system && faults == 0 {
         return Some(
             "  note     this fails without faults. `prepare = true` stops the machines after the \
              setup, so remove it if they keep that data only in memory"
                 .to_owned(),
         );
     }
-    if options.client_kind.is_program() && calls == 1 && faults == 0 && calls_before > 1 {
+    if test.has_client_programs() && calls == 1 && faults == 0 && calls_before > 1 {
         return Some(
             "  note     one operation fails without faults. If your check assumes more \
              operations, see the original failure with --no-shrink"

@@ -86,7 +86,7 @@ impl Campaign<'_> {
     /// Returns a line if the test should have had preemptions between instructions, but they are
     /// unavailable.
     pub(super) fn stepping_gap(&self) -> Option<String> {
-        let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
+        let is_wanted = self.test.may_be_solo() || self.kinds.has(FaultKind::Pause);
         let gap = execution::stepping_gap()?;
         is_wanted.then(|| not_exercised(&format!("races between instructions: {gap}")))
     }

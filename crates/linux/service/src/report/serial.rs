@@ -33,7 +33,7 @@ impl Campaign<'_> {
         }
 
         if !later_paths.is_empty() {
-            let what = match self.options.is_journey() {
+            let what = match self.test.is_journey() {
                 true => "what depends on the seed or on reading, in",
                 false => "<varies>, as further serial runs showed",
             };
@@ -50,7 +50,7 @@ impl Campaign<'_> {
         Some(format!(
             "  waited   {:?} after the faults to read the state again, in {}; `recovery_time` \
              makes that longer",
-            self.options.requests?.late_wait,
+            self.test.requests()?.late_wait,
             plural(count.cases as usize, "case")
         ))
     }
@@ -77,7 +77,7 @@ impl Campaign<'_> {
 
     /// Returns whether the test says how a canceled request shows in the state.
     pub(crate) fn has_sagas(&self) -> bool {
-        self.options.requests.is_some_and(|requests| !requests.canceled.is_empty())
+        self.test.requests().is_some_and(|requests| !requests.canceled.is_empty())
     }
 
     /// Formats the number of cases with a canceled request, if the test has sagas.

@@ -20,9 +20,9 @@ impl Campaign<'_> {
         let cases = plural(self.cases_run() as usize, "case");
 
         let (begun, ok) = self.report.operations;
-        let calls = match self.options.has_no_workload {
+        let calls = match self.test.has_no_workload() {
             true => "no workload".to_owned(),
-            false => format!("{ok} of {begun} {} ok", self.options.client_kind.call_unit()),
+            false => format!("{ok} of {begun} {} ok", self.test.call_unit()),
         };
 
         let fault = match self.totals.cases(&Fact::ScriptedFault) {

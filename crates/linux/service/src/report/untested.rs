@@ -8,7 +8,6 @@ use crate::evidence::Fact;
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::execution;
 use crate::kinds::{ALL_KINDS, REPEATS, UNTESTED_CORRUPTION, UNTESTED_DIRECTORY_ORDER};
-use crate::options::ClientKind;
 use explorer::verbosity::details;
 use world::parts::{DiskModel, fault_word, fault_words};
 use world::{FaultKind, Faults};
@@ -35,7 +34,7 @@ impl Campaign<'_> {
                 missed.push(format!("{call}: it fails with ENOSYS, as on an older kernel"));
             }
         }
-        if !self.options.client_kind.is_system() {
+        if !self.test.has_driver() {
             missed
                 .extend(self.unreached_assertions().map(|id| {
                     format!("the assertion {id:?}: it was never reached, or never true")
@@ -78,9 +77,9 @@ impl Campaign<'_> {
     /// Returns the line with the kinds of faults that the test could add.
     pub(super) fn unlisted_kinds_line(&self) -> Option<String> {
         // Requests are duplicated and repeated whatever `faults` lists.
-        let implied = if self.options.requests.is_some() { REPEATS } else { Faults::NONE };
+        let implied = if self.test.requests().is_some() { REPEATS } else { Faults::NONE };
         let unlisted = ALL_KINDS.without(self.kinds.and(implied));
-        if unlisted.is_empty() || self.options.client_kind == ClientKind::Maelstrom {
+        if unlisted.is_empty() || self.test.relays_clients() {
             return None;
         }
 
@@ -103,7 +102,7 @@ impl Campaign<'_> {
     pub(crate) fn limits(&self) -> Vec<String> {
         let mut lines = Vec::from_iter(details(self.general_limits()).map(not_exercised));
 
-        let disk = self.options.disk_model();
+        let disk = self.test.machines.disk;
         if !matches!(disk, DiskModel::Default | DiskModel::Posix) {
             lines
                 .push(not_exercised(&format!("disk states that were observed, but not on {disk}")));
@@ -119,7 +118,7 @@ impl Campaign<'_> {
     /// Returns the limits that nearly all trials share.
     pub(super) fn general_limits(&self) -> Vec<&'static str> {
         let mut limits = vec![self.untested_races()];
-        if self.options.disk_model() != DiskModel::Posix {
+        if self.test.machines.disk != DiskModel::Posix {
             limits.push(UNTESTED_DIRECTORY_ORDER);
         }
         limits.push(UNTESTED_CORRUPTION);

@@ -58,7 +58,7 @@ impl Campaign<'_> {
 
     /// Returns the keys of `unsimulated` that have certainly had no effect.
     fn unused_assumptions(&self) -> Vec<&str> {
-        let Self { report, totals, options, .. } = self;
+        let Self { report, totals, test, .. } = self;
 
         // A run that is aborted returns no facts.
         let all_passed =
@@ -76,7 +76,7 @@ impl Campaign<'_> {
 
         // A use that is recorded under a description of its flag, not under a key, may have matched
         // any key. Then no key is certainly unused.
-        let mut keys: Vec<&str> = options.unsimulated.iter().map(|(key, _)| *key).collect();
+        let mut keys: Vec<&str> = test.machines.unsimulated.iter().map(|(key, _)| &**key).collect();
         if !used.iter().all(|call| keys.contains(call)) {
             return Vec::new();
         }

@@ -210,11 +210,11 @@ pub(super) fn draw_disks(case: &mut ServiceCase, service: &Service) {
     let calls: Vec<u32> =
         case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
     let evict = Rng::at(case.seed.0, [KEY, 0]).below(2) == 0;
-    let options = &service.options;
+    let test = &service.test;
     for Config { name, choices, .. } in &mut case.nodes {
         let has_errors =
-            options.io_errors && service.group(name).is_some_and(|group| group.has_io_errors);
-        choices.disk = options.disk_model();
+            test.machines.io_errors && service.group(name).is_some_and(|group| group.has_io_errors);
+        choices.disk = test.machines.disk;
         choices.evict = evict;
         choices.loss_seed = (rng.below(4) > 0).then(|| rng.below(1 << 16) as u32);
 

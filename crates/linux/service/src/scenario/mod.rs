@@ -30,7 +30,7 @@ pub use spared::{SHARED_KINDS, machine_kinds};
 
 use crate::evidence::{Fact, Ledger, Variation};
 use crate::kinds::{AIMED_KINDS, NAME_FAULTS};
-use crate::options::Options;
+use crate::test::Test;
 use crate::workload::Workload;
 use checkers::Anomaly;
 use explorer::engine::{Brief, Traced};
@@ -88,7 +88,7 @@ impl Group {
 /// A service, as its test declares it.
 pub struct Service {
     pub(crate) name: String,
-    pub(crate) options: Options,
+    pub(crate) test: Arc<Test>,
     /// When the wall clocks of its new cases start.
     pub(crate) date: u64,
     pub(crate) groups: Vec<Group>,
@@ -149,13 +149,13 @@ impl Service {
     fn set_common_settings(&self, case: &mut ServiceCase) {
         case.settings.date = Some(self.date);
         case.settings.name_server =
-            self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
+            self.test.machines.name_server || !self.faults.only(NAME_FAULTS).is_empty();
         case.settings.pins_versions = self.faults.has(FaultKind::Upgrade);
     }
 
     /// Returns how long the body may run after the faults and the calls have ended.
     fn finish_timeout(&self) -> Duration {
-        self.options.finish_timeout.unwrap_or(timing::FINISH_TIMEOUT)
+        self.test.times.finish_timeout.unwrap_or(timing::FINISH_TIMEOUT)
     }
 
     fn group(&self, Name(name): &Name) -> Option<&Group> {
@@ -180,7 +180,7 @@ impl Service {
         }
 
         // Settle the times of the calls, and the places of the generic faults.
-        if self.options.client_kind.is_program() {
+        if self.test.has_client_programs() {
             programs::vary(case, self);
         } else {
             timing::vary(case, self);
@@ -243,19 +243,19 @@ impl Service {
     /// Returns whether each client is told only how many calls to make, and chooses the operations
     /// itself. Removing any of a client's calls then removes its last operation.
     pub(crate) fn has_counted_calls(&self) -> bool {
-        self.options.client_kind.is_program() && !self.reads_plan
+        self.test.has_client_programs() && !self.reads_plan
     }
 
     /// Returns whether the scheduler can take over a case: the case has enough calls, and a fault
     /// whose time and victim the scheduler can choose.
     pub(crate) fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
-        let is_program = self.options.client_kind.is_program();
+        let is_program = self.test.has_client_programs();
         let has_aim = !brief.kinds.only(AIMED_KINDS).is_empty()
             || is_program && timing::races_idle_timers(case);
         // Unpaced clients would not wait for the scheduler's calls.
         let is_unpaced = is_program && case.settings.unpaced;
 
-        let aims_own = tours::is_tour(case, &self.options)
+        let aims_own = tours::is_tour(case, &self.test)
             && (brief.kinds.has(FaultKind::BitRot) || case.faults.iter().any(tours::aims));
 
         brief.calls >= MIN_SCHEDULED_CALLS
@@ -267,7 +267,7 @@ impl Service {
 
     /// Returns the most runs with which a search's failure is shrunk, if they are limited.
     pub(crate) fn shrink_runs(&self) -> Option<u64> {
-        self.options.shrink_runs.or(self.runs_programs.then_some(SHRINK_RUNS))
+        self.test.rules.shrink_runs.or(self.runs_programs.then_some(SHRINK_RUNS))
     }
 
     /// Returns variants of a saved case that may still reach its bug, although its `run` passes.

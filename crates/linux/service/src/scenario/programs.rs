@@ -10,7 +10,7 @@
 use super::timing::{length, moment, start};
 use super::{Service, ServiceCase, places, roles, timing};
 use crate::evidence::recovery::WELL;
-use crate::options::ClientKind;
+use crate::test::Programs;
 use explorer::Data;
 use history::requests::Requests;
 use node::{Rng, mix};
@@ -44,27 +44,26 @@ const OPENING_LATENCIES: u32 = 12;
 /// Chooses the calls of a case, its times, and the places of its faults.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
-    let options = &service.options;
-    let ClientKind::Programs { operations, has_history, may_pace, has_final, .. } =
-        options.client_kind
+    let test = &service.test;
+    let Some(&Programs { operations, has_history, may_pace, has_final, .. }) = test.programs()
     else {
         return;
     };
     deal_calls(case, operations, rng);
     timing::vary(case, service);
-    if let Some(group) = options.servers {
-        roles::draw(case, group, options);
+    if let Some(group) = test.servers() {
+        roles::draw(case, group, test);
     }
 
     let can_pace = may_pace && has_history && !service.faults.is_empty();
     // Unpaced clients would not wait for the scheduler's calls.
-    let must_pace = options.servers.is_some() && explorer::is_scheduled(case.seed);
+    let must_pace = test.servers().is_some() && explorer::is_scheduled(case.seed);
     let mut late = Vec::new();
     if !can_pace || (rng.below(UNPACED_ONE_IN) == 0 && !must_pace) {
         late = choose_late_faults(case, has_final, rng);
         unpace(case, service.setup, service.calm_length, rng);
     }
-    if let Some(requests) = options.requests {
+    if let Some(requests) = test.requests() {
         choose_requests(case, requests, service.calm_length, rng);
     }
 
@@ -74,7 +73,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     places::draw(case, runs_programs);
     add_late_faults(case, late, service, rng);
     set_recovery(case, service);
-    if options.fault_period.is_none() && rng.below(LONG_OUTAGE_ONE_IN) == 0 {
+    if test.times.fault_period.is_none() && rng.below(LONG_OUTAGE_ONE_IN) == 0 {
         add_long_outage(case, &drawn, service.idle_limit, rng);
     }
     if rng.below(SLOW_ONE_IN) == 0 {
@@ -143,7 +142,7 @@ fn is_timed(fault: &Fault) -> bool {
 
 /// Spreads faults over the whole fault period, to reach the work that follows the clients'.
 fn add_late_faults(case: &mut ServiceCase, kinds: Vec<Kind>, service: &Service, rng: &mut Rng) {
-    let period = service.options.fault_period.unwrap_or(timing::FAULT_PERIOD);
+    let period = service.test.times.fault_period.unwrap_or(timing::FAULT_PERIOD);
     let from = service.setup + service.calm_length;
     let old_heal = case.heal_at;
     for mut kind in kinds {

@@ -7,7 +7,7 @@
 
 use super::{Name, ServiceCase};
 use crate::kinds::pick;
-use crate::options::Options;
+use crate::test::Test;
 use explorer::Data;
 use node::{NodeId, Rng, mix};
 use std::time::Duration;
@@ -30,8 +30,8 @@ pub enum CallRole {
     Update,
     /// It only reads.
     Read,
-    /// It runs the `admin` command with this name, which must leave the data as it is.
-    Admin(&'static str),
+    /// It runs the `admin` command with this index, which must leave the data as it is.
+    Admin(usize),
 }
 
 impl CallRole {
@@ -43,33 +43,33 @@ impl CallRole {
         &[Self::Update, Self::Update, Self::Update, Self::Read];
 
     /// Returns the roles of a test with these `admin` commands.
-    pub(crate) fn all(admin: &[&'static str]) -> Vec<Self> {
-        Self::OF_CLIENTS.into_iter().chain(admin.iter().copied().map(Self::Admin)).collect()
+    pub(crate) fn all(admin: &[String]) -> Vec<Self> {
+        Self::OF_CLIENTS.into_iter().chain((0..admin.len()).map(Self::Admin)).collect()
     }
 
     /// Returns the role's word in the client's plan, or the name of its `admin` command.
-    pub fn name(self) -> &'static str {
+    pub fn name(self, admin: &[String]) -> &str {
         match self {
             Self::Update => "update",
             Self::Read => "read",
-            Self::Admin(name) => name,
+            Self::Admin(index) => &admin[index],
         }
     }
 
     /// Returns the operation under which a case stores the role.
-    pub(crate) fn text(self) -> String {
+    pub(crate) fn text(self, admin: &[String]) -> String {
         match self {
-            Self::Admin(name) => format!("{ADMIN_PREFIX}{name}"),
-            _ => self.name().to_owned(),
+            Self::Admin(index) => format!("{ADMIN_PREFIX}{}", admin[index]),
+            _ => self.name(admin).to_owned(),
         }
     }
 
     /// Returns the role that an operation of a case stands for, if any.
-    pub(crate) fn of(op: &Data, admin: &[&'static str]) -> Option<Self> {
+    pub(crate) fn of(op: &Data, admin: &[String]) -> Option<Self> {
         let Data::Text(text) = op else { return None };
         match admin_name(op) {
-            Some(name) => admin.iter().copied().find(|known| *known == name).map(Self::Admin),
-            None => Self::OF_CLIENTS.into_iter().find(|role| role.name() == text),
+            Some(name) => admin.iter().position(|known| known == name).map(Self::Admin),
+            None => Self::OF_CLIENTS.into_iter().find(|role| role.name(admin) == text),
         }
     }
 }
@@ -81,9 +81,10 @@ pub(crate) fn admin_name(op: &Data) -> Option<&str> {
 }
 
 /// Describes the `admin` commands that a saved case runs, and that its test no longer has.
-pub(crate) fn drift(case: &ServiceCase, options: &Options) -> Vec<String> {
+pub(crate) fn drift(case: &ServiceCase, test: &Test) -> Vec<String> {
     let names = case.calls.iter().filter_map(|call| admin_name(&call.op));
-    let gone = names.filter(|name| options.servers.is_some() && !options.admin.contains(name));
+    let gone = names
+        .filter(|name| test.servers().is_some() && test.admin().iter().all(|known| known != name));
     let gone = std::collections::BTreeSet::from_iter(gone);
     gone.into_iter().map(|name| format!("[workload.admin] no longer has {name:?}")).collect()
 }
@@ -111,7 +112,7 @@ pub(crate) fn assignment(
     id: u32,
     call: Option<&Call<Data>>,
     servers: &[NodeId],
-    admin: &[&'static str],
+    admin: &[String],
 ) -> Assignment {
     let rng = &mut Rng::new(mix(KEY, id.into()));
     let drawn = Assignment { role: pick(rng, &CallRole::OF_CLIENTS), server: pick(rng, servers) };
@@ -126,17 +127,17 @@ pub(crate) fn assignment(
 }
 
 /// Gives each call of a random case a role and a server.
-pub(super) fn draw(case: &mut ServiceCase, group: &str, options: &Options) {
+pub(super) fn draw(case: &mut ServiceCase, group: &str, test: &Test) {
     let roles =
-        if options.has_transactions { CallRole::OF_TRANSACTIONS } else { &CallRole::OF_CLIENTS };
+        if test.has_transactions() { CallRole::OF_TRANSACTIONS } else { &CallRole::OF_CLIENTS };
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let servers = members(case.nodes.iter().map(|node| &node.name), group);
 
+    let admin_roles = Vec::from_iter((0..test.admin().len()).map(CallRole::Admin));
     for call in &mut case.calls {
-        let is_admin = !options.admin.is_empty() && rng.below(ADMIN_ONE_IN) == 0;
-        let role =
-            if is_admin { CallRole::Admin(pick(rng, options.admin)) } else { pick(rng, roles) };
-        call.op = Data::Text(role.text());
+        let is_admin = !test.admin().is_empty() && rng.below(ADMIN_ONE_IN) == 0;
+        let role = if is_admin { pick(rng, &admin_roles) } else { pick(rng, roles) };
+        call.op = Data::Text(role.text(test.admin()));
         call.to = pick(rng, &servers);
     }
 }
@@ -159,8 +160,13 @@ mod tests {
 
     #[test]
     fn an_admin_command_is_found_by_its_name() {
-        let assigned = assignment(7, Some(&call("admin read", 4)), &SERVERS, &["defrag", "read"]);
-        assert_eq!(assigned.role, CallRole::Admin("read"));
+        let assigned = assignment(
+            7,
+            Some(&call("admin read", 4)),
+            &SERVERS,
+            &["defrag".into(), "read".into()],
+        );
+        assert_eq!(assigned.role, CallRole::Admin(1));
     }
 
     #[test]

@@ -50,7 +50,7 @@ impl Service {
 
     /// Returns a write that a saved case names, and that the journey no longer has.
     pub(crate) fn missing_write(&self, saved: &SavedCase) -> Option<String> {
-        let requests = self.options.requests.filter(|requests| requests.is_journey)?;
+        let requests = self.test.requests().filter(|requests| requests.is_journey)?;
         let case = super::parse(saved).ok()?.case;
 
         let mut names = calls_of(&case).into_iter().chain(scene_of(&case).map(str::to_owned));

@@ -26,7 +26,7 @@ impl CaseSpace for Service {
     }
 
     fn shape(&self) -> Shape {
-        let options = &self.options;
+        let test = &self.test;
         Shape {
             nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
             clients: self.workload.clients.max(1),
@@ -37,9 +37,9 @@ impl CaseSpace for Service {
                 self.faults.without(Faults::SERVICE)
             },
             reboots: self.faults.has(FaultKind::Reboot),
-            trouble: options.fault_period.unwrap_or(timing::FAULT_PERIOD),
-            give_up: options.call_timeout.unwrap_or(timing::CALL_TIMEOUT),
-            marks: options.marks,
+            trouble: test.times.fault_period.unwrap_or(timing::FAULT_PERIOD),
+            give_up: test.times.call_timeout.unwrap_or(timing::CALL_TIMEOUT),
+            marks: test.rules.marks,
             expected: self.expected,
             ..Shape::default()
         }
@@ -60,7 +60,7 @@ impl CaseSpace for Service {
     }
 
     fn entries(&self, nodes: &[AnyConfig], _: u16) -> Vec<NodeId> {
-        match self.options.servers {
+        match self.test.servers() {
             Some(group) => roles::members(names(&downcast_nodes(nodes)).iter(), group),
             None => (0..nodes.len() as u16).map(NodeId).collect(),
         }
@@ -86,7 +86,7 @@ impl CaseSpace for Service {
             group.count.contains(&(there as u16))
         };
         self.groups.iter().all(fits)
-            && (!self.options.client_kind.is_program() || !case.calls.is_empty())
+            && (!self.test.has_client_programs() || !case.calls.is_empty())
             && (starts::of(case).is_none() || !case.faults.iter().any(starts::is_wrong_rate))
             && (starts::of(case).is_none() || !faults::has_early_crash(case))
             && case.nodes.iter().all(|node| self.group(&node.name).is_some())
@@ -132,6 +132,6 @@ impl CaseSpace for Service {
     }
 
     fn script_names(&self) -> &'static [&'static str] {
-        if self.script_length.is_some() { self.options.client_kind.script_names() } else { &[] }
+        if self.script_length.is_some() { self.test.script_names() } else { &[] }
     }
 }

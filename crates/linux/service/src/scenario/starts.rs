@@ -57,13 +57,13 @@ impl Service {
     /// Returns whether the service's cases can share their start. A Rust test with a script cannot,
     /// because its script runs before the shared start would end.
     pub(crate) fn shares_starts(&self) -> bool {
-        self.runs_programs && (self.options.client_kind.is_system() || self.script_length.is_none())
+        self.runs_programs && (self.test.awaits_startup() || self.script_length.is_none())
     }
 }
 
 /// Returns whether a new case does not wait for plain dependencies. It needs a start of its own.
 pub(super) fn is_eager(Seed(seed): Seed, service: &Service) -> bool {
-    service.options.has_plain_dependency && EAGER_CASES.contains(&(seed % CYCLE))
+    service.test.machines.has_plain_dependency && EAGER_CASES.contains(&(seed % CYCLE))
 }
 
 /// Gives a new case the start of its batch, unless it is to have its own.
@@ -91,7 +91,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     case.faults.sort_by_key(|fault| timing::start(fault).unwrap_or(Duration::MAX));
 
     // With `[requests]`, each start would need serial runs of its own, so all use the sweep's.
-    let has_requests = service.options.requests.is_some();
+    let has_requests = service.test.requests().is_some();
     let usual_seed = if has_requests { usual(service).and_then(|start| start.seed) } else { None };
     let seed = usual_seed.unwrap_or_else(|| explorer::batch_of(case.seed));
     case.settings.start = with_seed(Some(seed), service);
@@ -110,9 +110,8 @@ fn with_seed(seed: Option<u64>, service: &Service) -> Option<Start> {
 
     // Without a seed of its own, the start already differs in each case. Rust clients and
     // `[requests]` run nothing during a start.
-    let options = &service.options;
-    let only_loads =
-        seed.is_some() && options.client_kind.is_program() && options.requests.is_none();
+    let test = &service.test;
+    let only_loads = seed.is_some() && test.has_client_programs() && test.requests().is_none();
     Some(Start { seed, clients_at_us, only_loads })
 }
 

@@ -19,7 +19,7 @@ use super::config::{Config, Name};
 use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
 use super::{Service, ServiceCase, programs, races, starts};
 use crate::evidence::{Fact, Totals};
-use crate::options::Options;
+use crate::test::Test;
 use explorer::Data;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -162,8 +162,8 @@ pub(crate) fn step_name(case: &ServiceCase) -> Option<&str> {
 
 impl Service {
     /// Returns the test's settings.
-    pub fn options(&self) -> &Options {
-        &self.options
+    pub fn test(&self) -> &Test {
+        &self.test
     }
 
     /// Returns a live count of the cases that are running again to confirm an outage.
@@ -193,7 +193,9 @@ impl Service {
 
     /// Returns whether the sweep plans cases for a machine's disk writes.
     pub fn sweeps_disk(&self, machine: &Config) -> bool {
-        !self.options.unswept_disks.contains(&&*machine.name.0)
+        self.test
+            .programs()
+            .is_none_or(|programs| !programs.unswept_disks.contains(&machine.name.0))
     }
 
     /// Returns how long a machine first took to get ready, or zero if the test does not wait.
@@ -209,7 +211,7 @@ impl Service {
         let mut nodes = Vec::new();
         for group in &self.groups {
             let mut machine = Config::from(Name(group.name.clone()));
-            machine.choices.disk = self.options.disk_model();
+            machine.choices.disk = self.test.machines.disk;
             nodes.extend(vec![machine; (*group.count.end()).into()]);
         }
 

@@ -6,7 +6,7 @@
 
 use super::{Service, ServiceCase, starts};
 use crate::kinds::pick;
-use crate::options::Options;
+use crate::test::Test;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};
@@ -24,7 +24,7 @@ const KEY: u64 = u64::from_be_bytes(*b"timescal");
 /// Randomly varies a case's timing, except for durations that the test's options fix.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
-    let options = &service.options;
+    let test = &service.test;
 
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
     // the cost of stretched cases.
@@ -36,7 +36,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
 
     // A tenth of the cases are scaled, and a fifth get one long fault.
     match rng.below(10) {
-        _ if options.fault_period.is_some() => {}
+        _ if test.times.fault_period.is_some() => {}
         0 => {
             let factor = pick(rng, &[2, 4, 4, 8]) as u32;
             warp(case, |at| at * factor);
@@ -45,12 +45,12 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
         _ => {}
     }
 
-    if options.call_timeout.is_none() {
+    if test.times.call_timeout.is_none() {
         case.clients.give_up *= pick(rng, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
     }
 
     // A node that is down until the heal must have time to start before the last calls.
-    let startup = options.startup_time.unwrap_or_default();
+    let startup = test.times.startup_time.unwrap_or_default();
     let heal_at = case.heal_at;
     case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += startup);
     let setup = setup_time(service);
@@ -59,7 +59,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     // In most cases, calls and faults wait until the setup is done. In the rest, faults can also
     // hit the service's startup.
     let waits = if service.shares_starts() { starts::of(case).is_some() } else { rng.below(4) > 0 };
-    if waits || options.client_kind.is_system() {
+    if waits || test.awaits_startup() {
         postpone(case, setup);
     }
 }
@@ -70,11 +70,11 @@ pub(crate) fn races_idle_timers(case: &ServiceCase) -> bool {
 }
 
 /// Returns when the calls can begin, after the test has started its clients.
-pub fn setup_time(Service { options, setup, .. }: &Service) -> Duration {
-    if options.client_kind.is_system() {
+pub fn setup_time(Service { test, setup, .. }: &Service) -> Duration {
+    if test.awaits_startup() {
         return *setup;
     }
-    options.startup_time.unwrap_or_default().max(*setup)
+    test.times.startup_time.unwrap_or_default().max(*setup)
 }
 
 /// Removes the calls of a case whose test makes only scripted ones, and moves its faults into the
@@ -99,7 +99,7 @@ pub(super) fn fit_to_script(case: &mut ServiceCase, length: Duration) {
 ///
 /// Outages may overlap or follow each other closely, so they usually count as one. With `servers`,
 /// a case has many in turn and waits for answers between them, so only the longest counts.
-pub(crate) fn recovery_time(case: &ServiceCase, options: &Options) -> Duration {
+pub(crate) fn recovery_time(case: &ServiceCase, test: &Test) -> Duration {
     let stalls = case.faults.iter().filter_map(|fault| match fault.kind {
         Kind::StalledSync { lasts, .. } => Some(lasts.min(case.heal_at)),
         _ => None,
@@ -107,7 +107,7 @@ pub(crate) fn recovery_time(case: &ServiceCase, options: &Options) -> Duration {
     let longest_stall = stalls.max().unwrap_or_default();
 
     let mut outage = time_since_first_outage(case);
-    if options.servers.is_some() {
+    if test.servers().is_some() {
         let lengths =
             case.faults.iter().filter_map(|fault| length(&mut fault.kind.clone()).copied());
         outage = outage.min(lengths.max().unwrap_or_default());

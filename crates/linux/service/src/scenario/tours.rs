@@ -2,7 +2,7 @@
 //! outage lasts until the others have failed over. `execution::scheduler::tour` runs them.
 
 use super::ServiceCase;
-use crate::options::Options;
+use crate::test::Test;
 use node::mix;
 use world::{Fault, Kind};
 
@@ -19,12 +19,12 @@ pub(crate) fn aims(fault: &Fault) -> bool {
 }
 
 /// Returns whether a case is a tour, if it is scheduled.
-pub(crate) fn is_tour(case: &ServiceCase, options: &Options) -> bool {
+pub(crate) fn is_tour(case: &ServiceCase, test: &Test) -> bool {
     let is_rare = mix(KEY, case.seed.0).is_multiple_of(RARE_ONE_IN);
-    if options.client_kind.is_system() {
+    if test.has_driver() {
         // Without `servers`, client programs choose their own servers, so their failed calls do not
         // show which machine is out.
-        return options.servers.is_some() && !is_rare;
+        return test.servers().is_some() && !is_rare;
     }
 
     let is_replicated = case.nodes.windows(2).any(|pair| pair[0].name == pair[1].name);

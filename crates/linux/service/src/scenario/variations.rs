@@ -52,7 +52,7 @@ impl Variation {
 
 /// Draws the variations of a new case, whose calls and faults have been chosen.
 pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
-    if service.options.client_kind.is_system() || service.has_only_tester() {
+    if service.test.has_driver() || service.has_only_tester() {
         return;
     }
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
@@ -62,7 +62,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     // runtime's flavor.
     let start_seed = starts::of(case).and_then(|start| start.seed).unwrap_or(case.seed.0);
     let may_choose_flavor =
-        has_closures && !service.options.has_flavor && !service.options.multi_thread;
+        has_closures && !service.test.has_flavor() && !service.test.multi_thread();
     let multi_thread = may_choose_flavor && Rng::new(mix(start_seed, !KEY)).below(2) == 0;
     case.settings.multi_thread = multi_thread;
 

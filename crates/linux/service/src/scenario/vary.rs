@@ -7,7 +7,7 @@
 //! further disks for the values that change a disk.
 
 use super::{Service, ServiceCase, starts};
-pub(crate) use crate::options::Varied;
+pub(crate) use crate::test::Varied;
 use node::{Rng, mix};
 
 /// The salt that makes this module's random choices independent of other uses of a seed.

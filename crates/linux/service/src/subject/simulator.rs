@@ -29,7 +29,7 @@ impl Simulator for Trials<'_> {
             has_unstable_events: true,
             cost: if self.service.runs_programs { Cost::VeryHigh } else { Cost::High },
             snapshots: self.engine.snapshots(),
-            favors_scheduler: self.service.options.servers.is_some(),
+            favors_scheduler: self.service.test.servers().is_some(),
             shrink_runs: self.service.shrink_runs(),
             ..Properties::HEAP
         }

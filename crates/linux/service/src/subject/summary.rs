@@ -81,7 +81,7 @@ impl Trials<'_> {
         gaps.extend(campaign.unanswerable_links());
 
         // A program's own code takes most of its time, so optimizing the harness would not help.
-        let runs_closures = !service.runs_programs && !service.options.client_kind.is_system();
+        let runs_closures = !service.runs_programs && !service.test.has_driver();
         let build_advice =
             if runs_closures { advice::on_build(IS_OPTIMIZED, report.elapsed) } else { None };
 
@@ -127,7 +127,7 @@ impl Trials<'_> {
 
     /// Returns the notes on a failure that may be an artifact, or that could be shrunk further.
     fn notes_on(&self, failure: &Counterexample) -> Vec<String> {
-        let mut notes = Vec::from_iter(report::note(failure, &self.service.options));
+        let mut notes = Vec::from_iter(report::note(failure, &self.service.test));
 
         let (calls, _faults) = failure.after;
         let was_shrunk = failure.runs > 0;
@@ -172,7 +172,7 @@ impl Trials<'_> {
             lines.extend(campaign.coverage());
         }
 
-        lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
+        lines.extend(campaign.test.notes.iter().map(|note| format!("  note     {note}")));
         if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
             lines
                 .push(format!("  verified {runs} runs from snapshots, by running each again cold"));

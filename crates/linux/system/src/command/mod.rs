@@ -13,7 +13,7 @@ use explorer::subject::{Error, Subject};
 use explorer::{Budget, Verdict};
 use process_pool::command::TestCommand;
 use service::driver::use_host_paths;
-use service::{Limits, Machine, Options, Service, Trial};
+use service::{Limits, Machine, Service, Trial, WorkloadKind};
 use std::io;
 use std::path::Path;
 use std::process::Command;
@@ -22,7 +22,7 @@ use test_runner::Settings;
 use world::Faults;
 
 pub(crate) struct Test {
-    name: String,
+    test: service::Test,
     command: Command,
     deadline: Duration,
     seeds: u64,
@@ -36,21 +36,16 @@ impl Test {
         let variables = environment::variables();
         use_host_paths(environment::paths(given.words.iter().chain(variables.values())));
 
-        // The options last as long as the process.
         let found = secrets::of_environment(&variables);
         let unreadable = found.as_ref().err().cloned();
-        let found = found.unwrap_or_default().into_iter();
-        let leak = |(name, value): (String, String)| (&*name.leak(), &*value.leak());
-        let mut options = Options::default();
-        options.is_plain = true;
-        options.is_command = true;
-        options.secrets = Vec::from_iter(found.map(leak)).leak();
-        options.hashed = Vec::from_iter(environment::inputs(&variables).map(leak)).leak();
-        service::configure(options);
+        let mut test = service::Test::new(&given.name, WorkloadKind::Command { has_flags: true });
+        test.environment.secrets.extend(found.unwrap_or_default());
+        test.environment.hashed.extend(environment::inputs(&variables));
+        service::hide_secrets(&test);
 
         let mut command = Command::new(&given.words[0]);
         command.args(&given.words[1..]).envs(variables).current_dir(shell::project());
-        Self { name: given.name, command, deadline: given.deadline, seeds: given.seeds, unreadable }
+        Self { test, command, deadline: given.deadline, seeds: given.seeds, unreadable }
     }
 
     async fn body(&self, trial: Trial) -> Verdict {
@@ -76,7 +71,7 @@ pub(crate) async fn run(trial: &Trial, command: &Command) -> Verdict {
 
 impl test_runner::Test for Test {
     fn name(&self) -> &str {
-        &self.name
+        &self.test.name
     }
 
     fn settings(&self) -> Settings {
@@ -104,7 +99,7 @@ impl test_runner::Test for Test {
         let strace = test_runner::overrides::strace();
         let limits = Limits { deadline: self.deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) =
-            service::start(&self.name, &|trial| Box::pin(self.body(trial)), limits, None, None)?;
+            service::start(&self.test, &|trial| Box::pin(self.body(trial)), limits, None, None)?;
         set_up(&mut service, budget.narrow.faults)?;
         // The runner gives this flag to each Rust test.
         service.runs_libtest = self.command.get_args().any(|word| word == "--nocapture");
@@ -114,11 +109,11 @@ impl test_runner::Test for Test {
     }
 
     fn serve_cases(&self) -> io::Result<()> {
-        service::answer(&|trial| Box::pin(self.body(trial)))
+        service::answer(&self.test, &|trial| Box::pin(self.body(trial)))
     }
 
     fn debug(&self, path: &Path) -> Result<Verdict, String> {
-        service::run_in_process(&self.name, &|trial| Box::pin(self.body(trial)), path)
+        service::run_in_process(&self.test, &|trial| Box::pin(self.body(trial)), path)
     }
 
     fn exit(&self) -> fn(i32) -> ! {

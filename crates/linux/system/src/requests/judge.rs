@@ -29,8 +29,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 #[derive(Debug)]
 pub(crate) struct SerialJudge {
     /// The requests of the test's file. A journey has none there.
-    declared: &'static Requests,
-    allow_unchecked: &'static [&'static str],
+    declared: Requests,
+    allow_unchecked: Vec<String>,
     /// What is known about each start, by [`Runs::start_id`].
     models: Mutex<BTreeMap<u64, Model>>,
 }
@@ -75,11 +75,11 @@ impl Key {
 }
 
 impl SerialJudge {
-    pub(crate) fn new(
-        requests: &'static Requests,
-        allow_unchecked: &'static [&'static str],
-    ) -> Self {
-        Self { declared: requests, allow_unchecked, models: Mutex::default() }
+    /// Returns the judge of a test, if that has `[requests]`.
+    pub(crate) fn of(test: &service::Test) -> Option<Self> {
+        let declared = test.requests()?.clone();
+        let allow_unchecked = test.rules.allow_unchecked.clone();
+        Some(Self { declared, allow_unchecked, models: Mutex::default() })
     }
 
     /// Returns the *contexts* to sweep: orders of requests in which the last one does real work,
@@ -89,8 +89,8 @@ impl SerialJudge {
     }
 
     /// Returns the recorded requests of a journey, or else those of the test's file.
-    pub(crate) fn requests(&self) -> &'static Requests {
-        service::recording::current().map_or(self.declared, |recording| &recording.requests)
+    pub(crate) fn requests(&self) -> &Requests {
+        service::recording::current().map_or(&self.declared, |recording| &recording.requests)
     }
 
     /// Returns the result of a request in a serial run that makes only this request.
@@ -113,7 +113,7 @@ impl SerialJudge {
     }
 
     /// Returns the entries of `mask` in the test's file.
-    pub(crate) fn declared_masks(&self) -> &'static [String] {
+    pub(crate) fn declared_masks(&self) -> &[String] {
         &self.declared.mask
     }
 
@@ -173,7 +173,8 @@ impl SerialJudge {
         let observe = |position: &Position| runs.note(self.observe(runs.runs, position));
         let mut requests = self.requests().clone();
         if !requests.is_journey {
-            let survey = Survey::of(&requests, &observe, self.allow_unchecked)?;
+            let allowed = Vec::from_iter(self.allow_unchecked.iter().map(String::as_str));
+            let survey = Survey::of(&requests, &observe, &allowed)?;
             return Ok(Study { requests, survey, changed_by_reading: BTreeSet::new() });
         }
 

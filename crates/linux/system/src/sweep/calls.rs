@@ -20,7 +20,7 @@ use node::NodeId;
 use service::Processes;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Insight, OPERATION, setup_time};
-use service::{ClientKind, Service};
+use service::{Programs, Service};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
@@ -172,9 +172,7 @@ fn healing_at(case: &ServiceCase, heal_at: Duration) -> ServiceCase {
 /// Returns one operation of the clients for each pair of consecutive functions, such as a `write`
 /// before a `read`. Returns `None` if the system fails without faults.
 pub(crate) fn of_clients(service: &Service, engine: &Processes) -> Option<Vec<TracedCall>> {
-    let ClientKind::Programs { operations, has_history, .. } = service.options().client_kind else {
-        return None;
-    };
+    let &Programs { operations, has_history, .. } = service.test().programs()?;
     let turns = Turns::new(service, operations.into(), has_history);
     let first_call = setup_time(service) + LEAD;
 

@@ -114,7 +114,7 @@ pub(crate) fn case(
     deviation: Deviation,
     placement: Placement,
 ) -> Option<ServiceCase> {
-    let requests = service.options().requests;
+    let requests = service.test().requests();
     if !applies(deviation, traced, requests) {
         return None;
     }
@@ -195,7 +195,7 @@ fn deviate_at_step(
     deviation: Deviation,
     index: usize,
 ) -> Option<ServiceCase> {
-    let requests = service.options().requests;
+    let requests = service.test().requests();
     let step = traced.steps.get(index)?;
     let is_disk_write = step.peer().is_none();
     if is_disk_write && !service.sweeps_disk(case.nodes.get(step.effect.node.index())?) {
@@ -277,7 +277,7 @@ impl Builder<'_> {
     /// `available_during` would require answers despite it.
     fn may_pause(&self) -> bool {
         self.end_that_allows(FaultKind::Pause).is_some()
-            && matches!(self.service.options().available_during, "" | "none")
+            && matches!(&*self.service.test().rules.available_during, "" | "none")
     }
 
     /// Holds the step itself for this long.
@@ -312,7 +312,7 @@ impl Builder<'_> {
 
         // A client program may fail on a short timeout of its own, unless it must survive pauses.
         // For `[requests]`, a timeout is only an unknown outcome.
-        let is_long = self.service.options().requests.is_some() || self.may_pause();
+        let is_long = self.service.test().requests().is_some() || self.may_pause();
         let length = wait + if is_long { HOLD } else { SHORT_HOLD };
 
         // A message is held in the network, so that the sending thread can serve the rival.
@@ -495,7 +495,7 @@ impl Builder<'_> {
     /// system after the fault.
     fn finish(mut self, length: Duration) -> ServiceCase {
         let at = self.step_time();
-        if self.service.options().requests.is_none() {
+        if self.service.test().requests().is_none() {
             for call in self.case.calls.iter_mut().filter(|call| call.at > at) {
                 call.at += length;
             }

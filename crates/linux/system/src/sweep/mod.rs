@@ -29,7 +29,7 @@ use plan::Plan;
 use service::Processes;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Size, Sweep, anchors_of, fault_length, position, seed_at, step_of};
-use service::{Options, Service};
+use service::{Service, Test};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use world::parts::Breakage;
@@ -48,9 +48,9 @@ impl SystemSweep {
     pub(crate) fn new(
         engine: Arc<Processes>,
         judge: Option<Arc<SerialJudge>>,
-        options: &Options,
+        test: &Test,
     ) -> Self {
-        let mix = match options.servers {
+        let mix = match test.servers() {
             _ if judge.is_some() => Mix::REQUESTS,
             Some(_) => Mix::CLUSTER,
             None => Mix::CLIENTS,

@@ -42,7 +42,7 @@ impl Plan {
 
         // Each group in `turns` contributes one case in turn. There is a hold for each request, so
         // all holds form one group, or they would crowd out the faults.
-        let holds = match service.options().requests {
+        let holds = match service.test().requests() {
             Some(requests) => (0..requests.list.len()).map(|other| Hold(Some(other))).collect(),
             None => vec![Hold(None)],
         };

@@ -41,7 +41,7 @@ impl Run<'_> {
         &self,
         client: u16,
         turn: Option<Turn>,
-        name: &'static str,
+        name: &str,
         server: NodeId,
     ) {
         let driver = self.driver;

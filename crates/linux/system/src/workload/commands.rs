@@ -62,7 +62,7 @@ impl<'a> Attempt<'a> {
         match self.assignment.role {
             CallRole::Update if self.run.workload.add.is_some() => "add",
             CallRole::Update => "write",
-            role => role.name(),
+            _ => "read",
         }
     }
 

@@ -28,7 +28,11 @@ impl Run<'_> {
         let seed = self.seed_of(number);
         match assignment {
             Some(Assignment { role, server }) => {
-                format!("{number} {seed} {} {}\n", role.name(), self.driver.name(server))
+                format!(
+                    "{number} {seed} {} {}\n",
+                    self.driver.role_name(role),
+                    self.driver.name(server)
+                )
             }
             None => format!("{number} {seed}\n"),
         }

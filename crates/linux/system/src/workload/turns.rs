@@ -243,7 +243,8 @@ impl<'a> Turns<'a> {
             };
             // An `admin` command runs on the client's machine, but the client never sees its line.
             match calls.assignment(number) {
-                Some(Assignment { role: CallRole::Admin(name), server }) => {
+                Some(Assignment { role: role @ CallRole::Admin(_), server }) => {
+                    let name = self.run.driver.role_name(role);
                     self.run.administer(self.client?, self.ready.take(), name, server).await;
                 }
                 assignment => break Line { number, assignment },

@@ -11,7 +11,7 @@ use explorer::repro;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
-use tribunal::__private::{Options, Test, run_trial};
+use tribunal::__private::{Attribute, BodyKind, run_trial};
 use tribunal::service::prelude::*;
 
 /// Defines a test that runs a trial with the default faults, and checks that its report has each
@@ -24,44 +24,38 @@ macro_rules! trial {
         fn $name() {
             let name = concat!(module_path!(), "::", stringify!($name));
             let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/async-", stringify!($name));
-            let options = &mut tribunal::__private::Options::default();
-            $(options.$option = $value;)*
+            let test = $crate::named(name, repros);
+            let test = tribunal::__private::Attribute { $($option: $value,)* ..test };
 
-            let text = $crate::report(name, repros, options, $body);
+            let text = $crate::report(&test, $body);
             $(assert!(text.contains(&*$expected), "expected {:?} in:\n{text}", $expected);)+
         }
     };
 }
 pub(crate) use trial;
 
-/// Returns a trial's report, whatever its verdict.
-fn report<F>(
-    name: &'static str,
-    repros: &'static str,
-    options: &mut Options,
-    body: impl Fn(Trial) -> F + Sync,
-) -> String
-where
-    F: Future<Output = Verdict>,
-{
-    let test = Test {
-        name,
-        manifest: env!("CARGO_MANIFEST_DIR"),
-        seeds: 200,
+/// Returns the attribute of a test that saves its cases in `repros`.
+fn named(name: &'static str, repros: &'static str) -> Attribute {
+    Attribute {
         calls: 12,
         deadline_s: 300,
         faults: "default",
         repros,
-        violated: false,
-        shrink: true,
-    };
-    // The time that shrinking takes depends on the host's load.
-    options.shrink_runs = Some(1000);
-
-    if std::env::var_os("TRIBUNAL_ROLE").is_none() {
-        let _gone = std::fs::remove_dir_all(repro::folder(Path::new(repros), name, None));
+        // The time that shrinking takes depends on the host's load.
+        shrink_runs: Some(1000),
+        ..Attribute::new(name, env!("CARGO_MANIFEST_DIR"), BodyKind::Trial)
     }
-    run_trial(&test, options, body).unwrap_or_else(|text| text)
+}
+
+/// Returns a trial's report, whatever its verdict.
+fn report<F>(test: &Attribute, body: impl Fn(Trial) -> F + Sync) -> String
+where
+    F: Future<Output = Verdict>,
+{
+    if std::env::var_os("TRIBUNAL_ROLE").is_none() {
+        let _gone = std::fs::remove_dir_all(repro::folder(Path::new(test.repros), test.name, None));
+    }
+    run_trial(test, body).unwrap_or_else(|text| text)
 }
 
 /// Starts a server, and lets three clients send it some of these requests.

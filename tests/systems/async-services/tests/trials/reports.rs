@@ -5,7 +5,7 @@
 use crate::{ask, check, place, report, trial, unchecked};
 use async_services::Version::Buggy;
 use async_services::{accounts, lines, servers};
-use tribunal::__private::Options;
+use tribunal::__private::Attribute;
 use tribunal::service::prelude::*;
 
 /// Returns the first block of a guide that starts with `start`.
@@ -20,18 +20,17 @@ fn guide_block(page: &str, start: &str) -> String {
 fn the_guide_shows_a_real_deadlock() {
     let name = concat!(module_path!(), "::the_guide_shows_a_real_deadlock");
     let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/async-guide");
-    let options = &mut Options::default();
-    options.allow_unchecked = &["recovery"];
     let body =
         |trial| unchecked(trial, |address| accounts::serve(address, Buggy), &["left", "right"]);
-    let text = report(name, repros, options, body);
+    let test = Attribute { allow_unchecked: &["recovery"], ..crate::named(name, repros) };
+    let text = report(&test, body);
 
     for line in guide_block("services.md", "VIOLATED   abandoned").lines() {
         assert!(text.contains(line), "expected {line:?} in:\n{text}");
     }
 }
 
-trial!(a_task_has_its_await_its_callers_and_its_unfinished_future, {has_flavor: true},
+trial!(a_task_has_its_await_its_callers_and_its_unfinished_future, {multi_thread: Some(false)},
     |trial| unchecked(trial, servers::reporter, &["quick", "slow"]),
     [format!(
         "server, 1 task, waits at {}, from {}, from src/lines.rs:",
@@ -51,7 +50,7 @@ trial!(
     [format!(" at {}\n", place("waits for news"))]
 );
 
-trial!(a_blocked_thread_has_its_stack_instead, {has_flavor: true},
+trial!(a_blocked_thread_has_its_stack_instead, {multi_thread: Some(false)},
     |trial| unchecked(trial, servers::blocking, &["get"]),
     [format!(" at {}", place("blocks the thread")),
     "the tasks of server are not shown, because its runtime's thread is blocked"]);

@@ -19,7 +19,7 @@ trial!(
     ["replies / wrong", "the nodes have tokio's multi-thread runtime"]
 );
 
-trial!(unless_the_test_sets_it, {has_flavor: true}, |trial| in_order(trial, Buggy), ["HOLDS"]);
+trial!(unless_the_test_sets_it, {multi_thread: Some(false)}, |trial| in_order(trial, Buggy), ["HOLDS"]);
 
 trial!(
     a_pass_counts_the_variations,
@@ -51,7 +51,7 @@ async fn read_and_write(trial: Trial, version: Version) -> Verdict {
     unchecked(trial, move |address| servers::ledger(address, version), &["read", "write"]).await
 }
 
-trial!(a_busy_node_yields_at_a_ready_await, {has_flavor: true},
+trial!(a_busy_node_yields_at_a_ready_await, {multi_thread: Some(false)},
     |trial| read_and_write(trial, Buggy),
     ["VIOLATED", "the nodes are busy"]);
 

@@ -6,7 +6,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use tribunal::__private::Test;
+use tribunal::__private::Attribute;
 use tribunal::prelude::{Just, Outcome, Verdict};
 use tribunal::service::sequence;
 use tribunal::{Client, Failure, Machine, Trial};
@@ -142,7 +142,7 @@ refused!(
 #[ignore = "slow"]
 fn a_machine_that_does_not_recover_is_a_violation() {
     let test = test("tickets::commands::a_machine_that_does_not_recover_is_a_violation");
-    let report = failure(&Test { shrink: false, ..test }, async |trial| {
+    let report = failure(&Attribute { shrink: false, ..test }, async |trial| {
         let machine = trial.node("tickets");
         let script = "[ -e lock ] && exec sleep 9999; touch lock; exec \"$0\" 0.0.0.0:7000 durable";
         machine.run(shell(script).arg(env!("CARGO_BIN_EXE_tickets")));
@@ -159,7 +159,8 @@ fn a_machine_that_does_not_recover_is_a_violation() {
 fn a_machine_is_traced_on_request() {
     const NAME: &str = "commands::a_machine_is_traced_on_request";
     if std::env::var_os("TRIBUNAL_STRACE").is_some() {
-        let test = Test { seeds: 2, faults: "none", ..test(format!("tickets::{NAME}").leak()) };
+        let test =
+            Attribute { seeds: 2, faults: "none", ..test(format!("tickets::{NAME}").leak()) };
         return super::reports::run(&test, |trial| one_server(trial, "durable"));
     }
     let program = std::env::current_exe().unwrap();

@@ -10,24 +10,22 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use tribunal::__private::{Options, Test, conclude, run_trial};
+use tribunal::__private::{Attribute, BodyKind, conclude, run_trial};
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
 const SCRATCH: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/programs");
 
 /// Returns the settings of a trial whose report is checked.
-pub fn test(name: &'static str) -> Test {
-    Test {
-        name,
-        manifest: env!("CARGO_MANIFEST_DIR"),
+pub fn test(name: &'static str) -> Attribute {
+    Attribute {
         seeds: 20,
         calls: 10,
         deadline_s: 300,
         faults: "crash",
         repros: SCRATCH,
-        violated: false,
         shrink: true,
+        ..Attribute::new(name, env!("CARGO_MANIFEST_DIR"), BodyKind::Trial)
     }
 }
 
@@ -37,22 +35,22 @@ fn is_outermost() -> bool {
 }
 
 /// Runs a trial as its attribute would.
-pub fn run<F>(test: &Test, body: impl Fn(Trial) -> F + Sync)
+pub fn run<F>(test: &Attribute, body: impl Fn(Trial) -> F + Sync)
 where
     F: Future<Output = Verdict>,
 {
-    conclude(run_trial(test, &Options::default(), body));
+    conclude(run_trial(test, body));
 }
 
 /// Returns the report of a trial that must fail.
-pub fn failure<F>(test: &Test, body: impl Fn(Trial) -> F + Sync) -> String
+pub fn failure<F>(test: &Attribute, body: impl Fn(Trial) -> F + Sync) -> String
 where
     F: Future<Output = Verdict>,
 {
     if is_outermost() {
         fs::remove_dir_all(repro::folder(Path::new(SCRATCH), test.name, None)).ok();
     }
-    run_trial(test, &Options::default(), body).expect_err("the trial fails")
+    run_trial(test, body).expect_err("the trial fails")
 }
 
 #[track_caller]
@@ -79,7 +77,7 @@ fn one_run_lists_every_unmodeled_call() {
 #[test]
 #[ignore = "slow"]
 fn an_endless_spin_is_unknown() {
-    let test = Test { seeds: 1, ..test("tickets::reports::an_endless_spin_is_unknown") };
+    let test = Attribute { seeds: 1, ..test("tickets::reports::an_endless_spin_is_unknown") };
     let report = failure(&test, |trial| one_server(trial, "spin"));
     assert_has(&report, &["UNKNOWN", "a thread that spins without system calls"]);
 }
@@ -142,7 +140,7 @@ fn a_repro_travels_and_names_the_file_that_has_changed() {
     if let Some(package) = std::env::var_os("PACKAGE") {
         let manifest: &'static str = package.to_string_lossy().into_owned().leak();
         let name = format!("tickets::{NAME}").leak();
-        let test = Test { manifest, repros: "repros", seeds: 200, ..test(name) };
+        let test = Attribute { manifest, repros: "repros", seeds: 200, ..test(name) };
         return run(&test, async |trial| {
             let machine = trial.node("tickets");
             let mut command = Command::new(format!("{manifest}/target/debug/tickets"));
@@ -210,7 +208,8 @@ fn eventually<T>(what: &str, poll: impl Fn() -> Option<T>) -> T {
 fn no_process_outlives_an_interrupted_or_killed_run() {
     const NAME: &str = "reports::no_process_outlives_an_interrupted_or_killed_run";
     if std::env::var_os("ENDLESS").is_some() {
-        let test = Test { seeds: 1, deadline_s: 600, ..test(format!("tickets::{NAME}").leak()) };
+        let test =
+            Attribute { seeds: 1, deadline_s: 600, ..test(format!("tickets::{NAME}").leak()) };
         return run(&test, async |trial| {
             let script = "sleep 1000 & i=0; while :; do i=$((i + 1)); done";
             trial.node("tickets").run(Command::new("sh").args(["-c", script]));

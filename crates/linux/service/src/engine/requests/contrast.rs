@@ -51,7 +51,7 @@ impl Processes {
 
     /// Makes these requests one at a time on a case's machines, and decodes their traffic.
     fn decode_serial_run(&self, case: &ServiceCase, order: Vec<usize>) -> Option<Ran> {
-        let wait = Some(self.options.requests?.wait);
+        let wait = Some(self.test.requests()?.wait);
         let idle = self.idle_request(case);
         let mut request = control_request(&idle, idle.case.clone());
         request.attempt.serial = Some(Serial { order, wait, ..Serial::default() });

@@ -112,7 +112,7 @@ impl Processes {
         let Some(damage) = ruling.damage.clone() else { return };
         let reduced = self.reduce(Failure { case, damage });
         let name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
-        let Some(declared) = self.options.requests else { return };
+        let Some(declared) = self.test.requests() else { return };
 
         if let Verdict::Violated(anomaly) = &mut ruling.verdict {
             name.apply(anomaly, declared);
@@ -125,7 +125,7 @@ impl Processes {
     /// Replaces the random case of a finding with its stand-in, if it has one. A single fault or
     /// hold is easier to understand, and survives edits of the code.
     pub(crate) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
-        if self.judge.is_none() || self.options.is_journey() {
+        if self.judge.is_none() || self.test.is_journey() {
             return None;
         }
         let case = toml::from_str(&finding.case).ok().filter(|case| !sweep::has(case))?;
@@ -198,7 +198,7 @@ impl Processes {
     /// Finds the stand-in of a reduced case, if that is a random one.
     fn stand_in(&self, random: &Failure) -> Option<StandIn> {
         // A journey's plan takes minutes, which the replay of one case should not wait for.
-        if sweep::has(&random.case) || self.options.is_journey() {
+        if sweep::has(&random.case) || self.test.is_journey() {
             return None;
         }
 

@@ -101,7 +101,7 @@ impl<'a> CaseRuns<'a> {
         // must not hide a state that goes wrong later. And an entry that lists the keys that may
         // differ must be matched against the later run's keys.
         let hides_worse = Rank::of(first) == Rank::Reply && Rank::of(&later.anomaly) < Rank::Reply;
-        let is_accepted = self.engine.options.ignore.iter().any(|(signature, text)| {
+        let is_accepted = self.engine.test.rules.ignore.iter().any(|(signature, text)| {
             !is_limited_to_keys(text) && matches_pattern(first, &pattern(signature, text))
         });
         if is_accepted && !hides_worse {
@@ -165,7 +165,7 @@ impl<'a> CaseRuns<'a> {
 
         // The recovery check needs a run without calls too. That run reads the initial state, so
         // it can serve as the serial run of no requests.
-        let wait = self.engine.options.requests.map(|requests| requests.wait);
+        let wait = self.engine.test.requests().map(|requests| requests.wait);
         let is_idle = *serial == Serial { wait, ..Serial::default() };
 
         self.engine.control(&self.idle_request, case, (!is_idle).then(|| serial.clone()))
@@ -226,7 +226,7 @@ impl Processes {
 
     /// Returns whether an entry of `ignore` matches an anomaly.
     pub(super) fn ignores(&self, anomaly: &Anomaly) -> bool {
-        let mut known = self.options.ignore.iter();
+        let mut known = self.test.rules.ignore.iter();
         known.any(|(signature, text)| matches_pattern(anomaly, &pattern(signature, text)))
     }
 
@@ -309,7 +309,7 @@ impl Processes {
     /// The judge accepts a 500 that leaves a correct state. But if a race alone causes the error,
     /// as with two inserts of one key, real users will get it too, so the report mentions it.
     fn failures_without_fault(&self, log: &[Entry]) -> Vec<Fact> {
-        let Some(declared) = self.options.requests else { return Vec::new() };
+        let Some(declared) = self.test.requests() else { return Vec::new() };
         if log.iter().any(|entry| entry.reply.follows_fault) {
             return Vec::new();
         }
@@ -317,7 +317,7 @@ impl Processes {
         let mut facts = Vec::new();
         for Entry { part, reply, .. } in log {
             let name = declared.name(*part);
-            let is_exempt = part.is_state() || self.options.allow_unchecked.contains(&name);
+            let is_exempt = part.is_state() || self.test.rules.allows(name);
             if reply.outcome == requests::Outcome::Unknown && !is_exempt {
                 facts.push(Fact::FailedRequest {
                     request: declared.kind_of(name).to_owned(),

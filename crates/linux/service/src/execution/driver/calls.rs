@@ -112,7 +112,7 @@ impl CallsHandle<'_> {
     /// Returns the machines that clients call, or none if the test does not name its `servers`.
     pub fn servers(self) -> Vec<NodeId> {
         let state = self.shared.state();
-        state.input.options.servers.map_or_else(Vec::new, |group| state.topology.named(group))
+        state.input.test.servers().map_or_else(Vec::new, |group| state.topology.named(group))
     }
 
     /// Returns the role and the server of the line of the plan with this number, if the test names
@@ -121,7 +121,7 @@ impl CallsHandle<'_> {
         let servers = Some(self.servers()).filter(|servers| !servers.is_empty())?;
         let state = self.shared.state();
         let call = state.input.calls().iter().find(|call| call.id == id);
-        Some(roles::assignment(id, call, &servers, state.input.options.admin))
+        Some(roles::assignment(id, call, &servers, state.input.test.admin()))
     }
 
     /// Returns the number of the case's calls that have ended.

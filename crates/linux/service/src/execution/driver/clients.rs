@@ -69,8 +69,8 @@ impl ClientsHandle<'_> {
         run: impl AsyncFnOnce(&[u16]),
         rehearse: impl Future<Output = ()>,
     ) -> Vec<u16> {
-        let workload = generated(most, self.shared.options());
-        let quota = self.shared.options().client_kind.quota().unwrap_or(0);
+        let workload = generated(most, self.shared.test());
+        let quota = self.shared.test().programs().map_or(0, |programs| programs.operations);
         let began = kernel::now();
         self.shared.state().driven.setup_end = Some(began);
 
@@ -119,7 +119,7 @@ impl ClientsHandle<'_> {
         // never change. With a shared start, the snapshot in `end_start` therefore fits their
         // smaller cases too, and this one is skipped.
         let has_requests = self.driver.requests().declared().is_some();
-        let has_servers = self.shared.options().servers.is_some();
+        let has_servers = self.shared.test().servers().is_some();
         let is_counted = !has_requests && !has_servers;
         if is_counted || !self.is_loading() {
             self.shared.offer_before_clients();
@@ -199,7 +199,7 @@ impl ClientsHandle<'_> {
     /// Offers the snapshot that the cases share, and only then learns this run's own case.
     fn bind(self) {
         self.shared.bind();
-        let workload = generated(self.count(), self.shared.options());
+        let workload = generated(self.count(), self.shared.test());
         self.shared.state().start_workload(workload);
     }
 

@@ -82,9 +82,9 @@ pub use services::ServicesHandle;
 pub use story::StoryHandle;
 
 use crate::execution::state::SharedRun;
-use crate::options::Options;
 use crate::scenario::programs::OPERATION;
 use crate::sequence::sequence;
+use crate::test::Test;
 use crate::workload::Workload;
 use checkers::Verdict;
 use kernel::control;
@@ -108,13 +108,16 @@ fn workload() -> Workload {
 }
 
 /// Returns that workload with the calls of this many clients.
-fn generated(clients: u16, options: &Options) -> Workload {
-    let Options { servers, admin, .. } = *options;
-    let operation = move |nth: u32| match (servers, CallRole::all(admin)) {
-        (Some(_), roles) => roles[nth as usize % roles.len()].text(),
-        (None, _) => OPERATION.to_owned(),
+fn generated(clients: u16, test: &Test) -> Workload {
+    let admin = test.admin();
+    let operations: Arc<[String]> = match test.servers() {
+        Some(_) => CallRole::all(admin).into_iter().map(|role| role.text(admin)).collect(),
+        None => [OPERATION.to_owned()].into(),
     };
-    workload().generating(clients, move || sequence(move |nth| Just(operation(nth))))
+    workload().generating(clients, move || {
+        let operations = operations.clone();
+        sequence(move |nth| Just(operations[nth as usize % operations.len()].clone()))
+    })
 }
 
 impl SharedRun {
@@ -125,10 +128,15 @@ impl SharedRun {
 }
 
 impl Driver {
+    /// Returns a role's word in a client's plan, or the name of its `admin` command.
+    pub fn role_name(&self, role: CallRole) -> &str {
+        role.name(self.shared.test().admin())
+    }
+
     /// Takes control of a run, and creates the files below `/dev` through which programs report.
     pub(crate) fn of(shared: &SharedRun, files: &[&'static str]) -> Self {
         files.iter().copied().for_each(control::add_report_file);
-        if shared.options().client_kind.is_program() {
+        if shared.test().has_client_programs() {
             shared.declare_script(workload());
 
             // Everything counts as setup until the clients start, which sets the actual end.

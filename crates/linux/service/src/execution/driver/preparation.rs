@@ -43,7 +43,7 @@ impl PreparationHandle<'_> {
 
     /// Returns whether this run only prepares the disks.
     pub fn only_prepares(self) -> bool {
-        self.shared.options().only_prepares
+        self.shared.test().preparation.only_prepares
     }
 
     /// Runs a machine's first start as a step: runs `command` until `ready`, and keeps the disk.
@@ -61,7 +61,7 @@ impl PreparationHandle<'_> {
                 reads.map(|(path, kind)| (path.into(), kind)).collect();
 
             // A run without a case ends as soon as it has declared a workload.
-            state.start_workload(generated(1, self.shared.options()));
+            state.start_workload(generated(1, self.shared.test()));
         }
         std::future::pending().await
     }

@@ -31,7 +31,7 @@ impl Driver {
 impl ReadinessHandle<'_> {
     /// Waits until a machine's current process has printed the text that means that it is ready.
     pub async fn await_ready_line(self, node: NodeId, text: &str) {
-        let limit = crate::execution::machines::readiness::ready_timeout(self.shared.options());
+        let limit = crate::execution::machines::readiness::ready_timeout(self.shared.test());
         self.shared.await_line(node, text, Watcher::Readiness, limit).await;
     }
 

@@ -120,7 +120,7 @@ impl RecoveryHandle<'_> {
     /// them.
     pub async fn watch(self, time: Option<Duration>) -> bool {
         let began = self.driver.now();
-        let is_idle = self.shared.options().has_no_workload;
+        let is_idle = self.shared.test().has_no_workload();
         let usual_seconds = self.shared.state().input.settings().watch_s;
 
         let controls = self.controls();
@@ -319,7 +319,7 @@ impl RecoveryHandle<'_> {
     /// Records how an operation is about to end: in the current probe or round, or else in the
     /// workload.
     pub fn note_response(self, mut asked: Asked) {
-        let is_exempt = self.shared.options().allow_unchecked.contains(&&*asked.function);
+        let is_exempt = self.shared.test().rules.allows(&asked.function);
         for text in [&mut asked.function, &mut asked.failure].into_iter().chain(&mut asked.key) {
             SECRETS.mask(text);
         }

@@ -39,10 +39,10 @@ impl Driver {
     }
 }
 
-impl RequestsHandle<'_> {
+impl<'a> RequestsHandle<'a> {
     /// Returns the test's requests, if it has any.
-    pub fn declared(self) -> Option<&'static Requests> {
-        self.shared.options().requests
+    pub fn declared(self) -> Option<&'a Requests> {
+        self.shared.test().requests()
     }
 
     /// Returns the name of the case's *scene*: the write of a journey before which the replay of

@@ -63,7 +63,7 @@ impl ServicesHandle<'_> {
 
         // The dependency may itself need the waiting service. Waiting only half of the timeout
         // leaves the dependency time to get ready after that service has started.
-        if is_eager { Duration::ZERO } else { ready_timeout(self.shared.options()) / 2 }
+        if is_eager { Duration::ZERO } else { ready_timeout(self.shared.test()) / 2 }
     }
 
     /// Records that the system's start has a random choice, such as which of a template's first

@@ -99,7 +99,7 @@ impl State {
 
     /// Returns whether a fault that begins now overlaps a call. Always `true` without a workload.
     pub(in crate::execution) fn is_busy(&self) -> bool {
-        self.clients.are_busy() || self.input.options.has_no_workload
+        self.clients.are_busy() || self.input.test.has_no_workload()
     }
 
     /// Ends the startup phase, and schedules the case's faults. Overdue ones are injected at once.
@@ -120,8 +120,8 @@ impl State {
         self.agenda.cancel(|due| matches!(due, Due::End | Due::Act(Act::Heal)));
 
         // A plain test cannot wait for a heal, and may sleep for a year unless it sets a limit.
-        if self.input.options.is_plain {
-            if let Some(limit) = self.input.options.finish_timeout {
+        if self.input.test.is_plain() {
+            if let Some(limit) = self.input.test.times.finish_timeout {
                 self.agenda.add(nanos(limit), Due::End);
             }
             return;
@@ -179,8 +179,7 @@ impl State {
 
     /// Returns whether neither a fault of the case nor the script has partitioned a link.
     pub(in crate::execution) fn is_connected(&self, from: NodeId, to: NodeId) -> bool {
-        let is_spared = !self.topology.is_node(from.max(to))
-            && !self.input.options.client_kind.can_be_partitioned();
+        let is_spared = !self.topology.is_node(from.max(to)) && self.input.test.relays_clients();
         is_spared
             || self.faults.links.cut_by(from, to).is_none()
                 && !self.faults.scripted.is_partitioned(from, to)

@@ -67,7 +67,7 @@ impl State {
         call: u32,
         failure: Option<&str>,
     ) {
-        let required = self.input.options.available_kinds();
+        let required = self.input.test.available_kinds();
         let asked = self.driven.recovery.ending.take();
 
         // An error that is an answer, such as a failed compare-and-set, shows an available server.
@@ -75,14 +75,14 @@ impl State {
             .filter(|_| asked.iter().all(|exchange| exchange.response != Response::Answered));
 
         // With `available_during = "none"`, requests must be answered until the first fault.
-        let has_requests = self.input.options.requests.is_some();
-        let is_set = !self.input.options.available_during.is_empty();
+        let has_requests = self.input.test.requests().is_some();
+        let is_set = !self.input.test.rules.available_during.is_empty();
         let is_checked = !required.is_empty() || has_requests && is_set;
         let Some(case) = self.input.case().filter(|_| is_checked) else { return };
 
         // A healthy server, such as a follower, may reject an `admin` command.
         let is_admin = |own: &Call<Data>| own.id == call && roles::admin_name(&own.op).is_some();
-        if self.input.options.servers.is_some() && case.calls.iter().any(is_admin) {
+        if self.input.test.servers().is_some() && case.calls.iter().any(is_admin) {
             return;
         }
 

@@ -70,7 +70,7 @@ impl State {
             choices.preempt.iter().filter(|listed| listed.client == client && !are_cancelled);
 
         // A request's command is not under test, so preempting it would only clutter the case.
-        let is_command = !is_node && self.input.options.requests.is_some();
+        let is_command = !is_node && self.input.test.requests().is_some();
         let is_slow = choices.slow && is_node && has_faults;
         let one_in = if is_command {
             NEVER

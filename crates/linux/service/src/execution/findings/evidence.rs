@@ -74,7 +74,7 @@ impl State {
     /// bytes that a node has sent.
     pub(in crate::execution) fn note_reply(&mut self) {
         let [earlier @ .., latest] = &self.trace.transfers[..] else { return };
-        if !self.input.options.client_kind.is_program() {
+        if !self.input.test.has_client_programs() {
             return;
         }
 
@@ -165,5 +165,5 @@ impl State {
 
 /// Returns a fact for each assumed error that an unsimulated system call has returned so far.
 pub(in crate::execution) fn assumptions() -> impl Iterator<Item = Fact> {
-    control::assumptions().into_iter().map(|(call, error)| Fact::Unsimulated(call, error.into()))
+    control::assumptions().into_iter().map(|(call, error)| Fact::Unsimulated(call, error))
 }

@@ -20,7 +20,7 @@ impl State {
 
         // Without `servers`, a system's clients pick their own servers, so a call's target is
         // unknown.
-        let knows_servers = self.input.options.servers.is_some() || !self.input.is_system();
+        let knows_servers = self.input.test.servers().is_some() || !self.input.test.has_driver();
         if knows_servers && self.topology.node_count() > 1 {
             self.watch_failover(id, is_answered);
         }
@@ -37,9 +37,9 @@ impl State {
         let call = candidates.find(|call| call.id == id)?;
 
         // The kind of a call is its role, or the first word of its operation, such as `Put`.
-        let kind = match self.input.options.servers {
+        let kind = match self.input.test.servers() {
             // Skip `admin` commands, whose results do not depend on which machine leads.
-            Some(_) => CallRole::of(&call.op, &[])?.name().to_owned(),
+            Some(_) => CallRole::of(&call.op, &[])?.name(&[]).to_owned(),
             // The kind matters only during an outage.
             None if out.is_empty() => String::new(),
             None => {

@@ -15,7 +15,7 @@ use crate::execution::state::input::Input;
 use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::LogLine;
 use crate::execution::state::{SharedRun, State};
-use crate::options::Options;
+use crate::test::Test;
 use checkers::{Anomaly, Verdict};
 use explorer::signature::{add_consequence, panic_anomaly, short_location};
 use kernel::control;
@@ -121,9 +121,9 @@ fn observe(info: &PanicHookInfo<'_>) -> bool {
     let (Some(shared), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
     let panic = Panic { file, line, message, ..Panic::now() };
     panics().seen.push(panic.clone());
-    if panic.is_internal(shared.options()) {
+    if panic.is_internal(shared.test()) {
         fail(panic);
-    } else if shared.options().allow_caught_panics {
+    } else if shared.test().rules.allow_caught_panics {
         // `supervise` fails the run if the panic turns out to end a main future.
         return machine != kernel::Id::TEST;
     } else if control::was_refused(machine) {
@@ -184,7 +184,7 @@ pub(in crate::execution) async fn supervise<T>(future: impl Future<Output = T>) 
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_else(Panic::now) };
         let refused = kernel::here().filter(|machine| control::was_refused(*machine));
         kernel::uninterrupted(|| match (SharedRun::current(), refused) {
-            (Some(shared), Some(machine)) if !panic.is_internal(shared.options()) => {
+            (Some(shared), Some(machine)) if !panic.is_internal(shared.test()) => {
                 shared.exit_soon(machine, panic.text());
             }
             _ => fail(panic),
@@ -207,7 +207,7 @@ pub(in crate::execution) fn wake_on_failure(body: &Waker) {
 /// Moves the run's panics to the trace, and returns a verdict if one of them has failed the run. A
 /// violation that the harness found after that panic is reported as its consequence.
 pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
-    let State { input: Input { options, .. }, topology, trace, findings, .. } = state;
+    let State { input: Input { test, .. }, topology, trace, findings, .. } = state;
     let (failure, seen) = {
         let mut panics = panics();
         panics.body = None;
@@ -224,21 +224,21 @@ pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
     trace.panics = logged.iter().flat_map(|panic| panic.log_lines()).collect();
 
     let is_tolerated = |first: &&&Panic| {
-        options.allow_caught_panics
+        test.rules.allow_caught_panics
             && failure.as_ref().is_none_or(|own| own.message != first.message)
     };
     trace.first_panic = logged
         .first()
         .filter(is_tolerated)
-        .map(|first| describe_panic(topology, options, first).message);
+        .map(|first| describe_panic(topology, test, first).message);
 
     let panic = failure?;
-    if panic.is_internal(options) {
+    if panic.is_internal(test) {
         let why = format!("the harness cannot run this case: {}", panic.message);
         return Some(Verdict::Unknown(why));
     }
 
-    let mut anomaly = describe_panic(topology, options, &panic);
+    let mut anomaly = describe_panic(topology, test, &panic);
     let later = if panic.is_late { None } else { findings.take_violation() };
     match later {
         // The machine's exit was already attributed to this panic, so keep that fuller report.
@@ -249,7 +249,7 @@ pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
             add_consequence(&mut anomaly, &later.to_string(), &later);
         }
         // `allow_caught_panics` would not help with these, so they get no hint.
-        _ if panic.uncaught || panic.needs_threads(options) => {}
+        _ if panic.uncaught || panic.needs_threads(test) => {}
         _ => {
             anomaly.message += " (to accept a panic that the service survives, add \
                                 `allow_caught_panics = true` to `#[tribunal::test]`)";
@@ -262,26 +262,25 @@ pub(in crate::execution) fn take_panic(state: &mut State) -> Option<Verdict> {
 /// that fails the run, or else the latest.
 pub(in crate::execution) fn panic_before_exit(
     topology: &Topology,
-    options: &Options,
+    test: &Test,
     node: NodeId,
     since: u64,
 ) -> Option<Anomaly> {
     let machine = Some(topology[node].id);
-    let is_cause = |panic: &&Panic| {
-        panic.machine == machine && panic.at >= since && !panic.is_internal(options)
-    };
+    let is_cause =
+        |panic: &&Panic| panic.machine == machine && panic.at >= since && !panic.is_internal(test);
 
     let panics = panics();
     let cause = panics.failure.iter().chain(panics.seen.iter().rev()).find(is_cause)?;
-    Some(describe_panic(topology, options, cause))
+    Some(describe_panic(topology, test, cause))
 }
 
-fn describe_panic(topology: &Topology, options: &Options, panic: &Panic) -> Anomaly {
+fn describe_panic(topology: &Topology, test: &Test, panic: &Panic) -> Anomaly {
     let machine = panic.machine.filter(|machine| *machine != topology.body_machine());
     let who = machine.and_then(|machine| topology.column(machine)).map(|node| topology.name(node));
 
     let mut anomaly = panic_anomaly(&who.unwrap_or_default(), &panic.location(), &panic.message);
-    if panic.needs_threads(options) {
+    if panic.needs_threads(test) {
         anomaly.message += " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
     }
     anomaly
@@ -297,16 +296,16 @@ impl Panic {
     }
 
     /// Returns whether the harness raised the panic.
-    fn is_internal(&self, options: &Options) -> bool {
+    fn is_internal(&self, test: &Test) -> bool {
         // A `tribunal.toml` runs none of the user's Rust code in this process.
-        options.client_kind.is_system() || kernel::is_harness_source(&self.file)
+        test.has_driver() || kernel::is_harness_source(&self.file)
     }
 
     /// Returns whether tokio has refused to block a runtime that has only one thread.
-    fn needs_threads(&self, options: &Options) -> bool {
+    fn needs_threads(&self, test: &Test) -> bool {
         let blocks = self.message.contains("block_in_place")
             || self.message.contains("only when running on the multi-threaded runtime");
-        blocks && !options.multi_thread
+        blocks && !test.multi_thread()
     }
 
     fn location(&self) -> String {

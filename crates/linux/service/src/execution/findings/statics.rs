@@ -7,7 +7,7 @@
 use crate::evidence::Fact;
 use crate::evidence::statics::{NAME, StaticRole, describe};
 use crate::execution::state::findings::Findings;
-use crate::options::{self, Options};
+use crate::test::Test;
 use crate::workload::{CLIENT_MARKER, NODE_MARKER};
 use checkers::Verdict;
 use kernel::{CodeMarkers, Sharing, StaticUse, Usage};
@@ -34,23 +34,22 @@ struct LockedPackage {
 /// # Errors
 /// If the package's lock file cannot be read.
 pub(in crate::execution) fn separate(
-    test: &str,
+    test: &Test,
     package: &Path,
     body: &[*const ()],
 ) -> Result<(), String> {
-    let options = options::current();
-    let is_checked = !options.allow_unchecked.contains(&NAME);
+    let is_checked = !test.rules.allows(NAME);
     let code = CodeMarkers { body, clients: CLIENT_MARKER, nodes: NODE_MARKER };
 
     kernel::separate_statics(&Sharing {
         harness: &[
-            options::current as *const (),
+            crate::recording::current as *const (),
             tokio::runtime::Runtime::new as *const (),
             probe::install as *const (),
             explorer::verbosity::enable as *const (),
         ],
-        listed: options.shared_statics,
-        crates: &user_crates(test, package)?,
+        listed: test.rust().map_or(&[], |rust| rust.shared_statics),
+        crates: &user_crates(&test.name, package)?,
         code: is_checked.then_some(code),
     });
     Ok(())
@@ -84,12 +83,8 @@ pub(in crate::execution) fn awaited() -> Option<String> {
 
 /// Records how the run has used the statics that both the test and its nodes can reach. A violation
 /// becomes unknown if the test's body has missed a node's change, or a node has missed the body's.
-pub(in crate::execution) fn check(
-    options: &Options,
-    findings: &mut Findings,
-    verdict: &mut Verdict,
-) {
-    if options.client_kind.is_system() {
+pub(in crate::execution) fn check(test: &Test, findings: &mut Findings, verdict: &mut Verdict) {
+    if test.has_driver() {
         return;
     }
     for StaticUse { path, usage, is_in_body } in kernel::static_uses() {

@@ -170,7 +170,7 @@ impl SharedRun {
             // Not known yet. The container may be a worker without a port, so a timeout is no
             // error.
             None => {
-                let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
+                let limit = self.test().times.startup_time.unwrap_or_default().max(LISTEN_TIME);
                 let listens = timeout(limit, listening).await.is_ok();
                 let mut state = self.state();
                 if !listens && container.health_check.is_empty() {
@@ -193,7 +193,7 @@ impl SharedRun {
 
     /// Waits for a container's port and its health check. Returns whether it has either.
     pub(crate) async fn await_health(&self, node: NodeId) -> bool {
-        let listens = self.await_listener(node, self.options().client_kind.is_system()).await;
+        let listens = self.await_listener(node, self.test().awaits_startup()).await;
         let check = self.state().topology[node].health_check();
         let times = self.state().topology[node].health_times();
         match check {

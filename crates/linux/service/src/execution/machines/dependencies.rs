@@ -29,7 +29,7 @@ pub(super) fn restart_hint(state: &State, node: NodeId, status: Option<i32>) -> 
     }
 
     let group = topology.group_name(node);
-    if !input.is_system() {
+    if !input.test.has_file() {
         return format!(
             "\n  hint     if {group} may exit, and production restarts it, call \
              `Machine::restart_on_exit`"

@@ -229,7 +229,7 @@ impl State {
         let is_task = ruling.next == Some(Status::Finished)
             && machine.life.iter().any(|life| life.rules.may_finish)
             && self.topology.machines().filter(|other| !other.is_finished()).count() > 1;
-        let is_awaited = match self.input.is_system() {
+        let is_awaited = match self.input.test.awaits_startup() {
             true => self.startup.is_starting(),
             false => machine.runs_program() || self.startup.awaits_readiness(),
         };
@@ -252,7 +252,7 @@ impl State {
         let may_succeed = machine.supervisor.as_ref().is_some_and(|policy| !policy.rejects_success);
         let hint = if status != Some(0) || may_succeed || !machine.runs_program() {
             ""
-        } else if self.input.is_system() && machine.container.is_some() {
+        } else if self.input.test.has_file() && machine.container.is_some() {
             " (a one-off task needs `job = true`)"
         } else {
             " (a program must stay in the foreground)"
@@ -305,6 +305,6 @@ impl State {
 
         let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
         let since = since.max(self.topology[node].started_at);
-        panic_before_exit(&self.topology, &self.input.options, node, since)
+        panic_before_exit(&self.topology, &self.input.test, node, since)
     }
 }

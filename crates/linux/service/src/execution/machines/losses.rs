@@ -21,7 +21,7 @@ impl State {
     /// Returns whether a node's process is so young that its exit counts as a failure to start.
     /// Earlier damage to the disk does not excuse a later exit.
     pub(super) fn is_just_started(&self, node: NodeId) -> bool {
-        self.topology[node].uptime() < nanos(ready_timeout(&self.input.options))
+        self.topology[node].uptime() < nanos(ready_timeout(&self.input.test))
     }
 
     /// Keeps a node down permanently. The caller must unlock the state and then end the process.
@@ -59,7 +59,7 @@ impl State {
                 "\n  note     {group} has already lost the {allowance} that it may lose"
             );
         }
-        let setting = match self.input.is_system() {
+        let setting = match self.input.test.has_file() {
             true => format!("set `may_lose = 1` in [machines.{group}]"),
             false => "call `Machine::may_lose`".to_owned(),
         };

@@ -58,7 +58,7 @@ impl SharedRun {
             }
             Code::Program(program) => {
                 let mut program = with_membership(&self.state().topology, id, program);
-                if !self.options().client_kind.is_system() {
+                if !self.test().has_driver() {
                     for (name, value) in SDK_VARIABLES {
                         program = program.with_variable(name, value);
                     }
@@ -73,7 +73,7 @@ impl SharedRun {
     fn live(&self, id: NodeId, life: &Life) {
         self.state().topology[id].lives += 1;
         let address = self.address(id);
-        let is_varied = self.state().input.settings().multi_thread && !self.options().has_flavor;
+        let is_varied = self.state().input.settings().multi_thread && !self.test().has_flavor();
         if is_varied {
             self.add_fact(Fact::Variation(Variation::MultiThread));
         }
@@ -93,7 +93,7 @@ impl SharedRun {
             poll
         });
 
-        let runtime = &mut runtimes::builder(is_varied || self.options().multi_thread);
+        let runtime = &mut runtimes::builder(is_varied || self.test().multi_thread());
         if let Some(why) = self.run_main(id, runtime, main) {
             kernel::uninterrupted(|| self.ended(id, Exit::of_closure(why)));
         }
@@ -136,7 +136,7 @@ impl State {
         machine.host.busy = is_busy;
         machine.incarnation += 1;
         machine.note_start();
-        if machine.incarnation > 1 || self.input.options.startup_time.is_some() {
+        if machine.incarnation > 1 || self.input.test.times.startup_time.is_some() {
             machine.allow_startup();
         }
 
@@ -161,7 +161,7 @@ impl State {
             self.arm(CountFrom::Fault { origin, node });
         }
 
-        let is_program = matches!(code, Code::Program(_)) || self.input.is_system();
+        let is_program = matches!(code, Code::Program(_)) || self.input.test.has_driver();
         let suffix = if is_program { " (program)" } else { "" };
         let text = format!("incarnation {incarnation}{suffix}{changes}");
         self.note(EventKind::Boot, node, Some(origin), &incarnation, || text);
@@ -186,7 +186,9 @@ impl State {
 
         // A rolling upgrade continues once this machine is ready. A system reports readiness
         // itself. For a Rust test, assume it after `startup_time`.
-        if self.faults.rollout.replaces(node, machine.incarnation) && !self.input.is_system() {
+        if self.faults.rollout.replaces(node, machine.incarnation)
+            && !self.input.test.awaits_startup()
+        {
             self.agenda.add(kernel::now() + machine.startup_time, Due::Deployed);
         }
 

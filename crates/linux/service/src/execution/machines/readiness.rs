@@ -10,7 +10,7 @@ use crate::evidence::recovery::LIMIT;
 use crate::execution::state::SharedRun;
 use crate::execution::state::machine::{Code, Watcher};
 use crate::lifecycle::HealthTimes;
-use crate::options::Options;
+use crate::test::Test;
 use checkers::Verdict;
 use explorer::output::{describe_output, quote};
 use kernel::control;
@@ -37,8 +37,8 @@ const MAX_COMMAND_INTERVAL: Duration = Duration::from_secs(5);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns how long a machine may take to get ready.
-pub(in crate::execution) fn ready_timeout(options: &Options) -> Duration {
-    options.startup_time.unwrap_or_default().max(READY_TIMEOUT)
+pub(in crate::execution) fn ready_timeout(test: &Test) -> Duration {
+    test.times.startup_time.unwrap_or_default().max(READY_TIMEOUT)
 }
 
 impl SharedRun {
@@ -102,7 +102,7 @@ impl SharedRun {
     }
 
     pub(crate) async fn await_output(&self, node: NodeId, text: &str) -> String {
-        self.await_line(node, text, Watcher::Script, ready_timeout(self.options())).await
+        self.await_line(node, text, Watcher::Script, ready_timeout(self.test())).await
     }
 
     /// Waits until a program prints a line with `text`, and returns that line. Each watcher has its
@@ -139,7 +139,7 @@ impl SharedRun {
     ) -> T {
         let own =
             self.state().topology[node].health_times().map(HealthTimes::limit).unwrap_or_default();
-        self.await_within(ready_timeout(self.options()).max(own), node, ready, explain).await
+        self.await_within(ready_timeout(self.test()).max(own), node, ready, explain).await
     }
 
     /// Waits for `ready`. If that takes longer than `limit` without faults, ends the run with what
@@ -233,7 +233,7 @@ impl SharedRun {
         // unknown. Failing to recover later is a violation. For a system, so is failing to start in
         // a case, since the first run has shown that it can start.
         let is_starting = state.startup.is_starting();
-        let verdict = match state.input.is_system() {
+        let verdict = match state.input.test.awaits_startup() {
             true if is_first_run && is_starting => Verdict::Unknown(
                 text + "\n  If it needs longer, set `startup_time`. `ready` sets what to wait for",
             ),

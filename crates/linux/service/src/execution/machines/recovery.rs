@@ -12,8 +12,8 @@ use crate::execution::state::faults::Adversary;
 use crate::execution::state::machine::Machine;
 use crate::execution::state::topology::Topology;
 use crate::execution::state::{SharedRun, State};
-use crate::options::Options;
 use crate::scenario::timing::recovery_time;
+use crate::test::Test;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -50,7 +50,7 @@ impl SharedRun {
             let State { input, topology, faults, .. } = &*self.state();
             let case = input.case_as_run(&faults.plan);
             let case = if awaits_backoff { case } else { None };
-            let retried_at = case.map(|case| case.heal_at + recovery_time(&case, &input.options));
+            let retried_at = case.map(|case| case.heal_at + recovery_time(&case, &input.test));
             let started_at = topology.machines().map(|machine| machine.ready_at).max();
             retried_at.map(nanos).max(started_at)
         };
@@ -100,10 +100,9 @@ fn is_calm(faults: &Adversary, topology: &Topology) -> bool {
 ///
 /// A `main` that gives up on its database after five seconds looks healthy for that long. So the
 /// next process must last twice as long, up to the limit of a wait for readiness.
-pub(super) fn raise_stable_time(machine: &mut Machine, options: &Options) {
-    let needed = (2 * machine.uptime())
-        .max(nanos(options.time_to_start()))
-        .min(nanos(ready_timeout(options)));
+pub(super) fn raise_stable_time(machine: &mut Machine, test: &Test) {
+    let needed =
+        (2 * machine.uptime()).max(nanos(test.time_to_start())).min(nanos(ready_timeout(test)));
     machine.stable_time = machine.stable_time.max(Some(needed));
 }
 

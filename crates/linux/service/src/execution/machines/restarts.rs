@@ -54,7 +54,7 @@ impl State {
         let is_error = exit.status != Some(0) && !is_listed;
         // Only a system is watched. In a Rust test, a loop of exits with status 0 would go
         // unnoticed, so every exit of a supervised node counts as a failure.
-        let must_get_stable = supervisor.is_some() && !self.input.is_system();
+        let must_get_stable = supervisor.is_some() && !self.input.test.has_driver();
         let is_failure = is_error || must_get_stable;
 
         if let Some(verdict) = self.track_crash_loop(node, is_failure, &exit.text) {
@@ -62,7 +62,7 @@ impl State {
             return Aftermath::Nothing;
         }
         if must_get_stable {
-            raise_stable_time(&mut self.topology[node], &self.input.options);
+            raise_stable_time(&mut self.topology[node], &self.input.test);
         }
 
         let name = self.topology.name(node);
@@ -149,7 +149,7 @@ impl State {
         crash_loop.count += 1;
         let CrashLoop { since, count } = *crash_loop;
 
-        let has_timed_out = now - since >= nanos(ready_timeout(&self.input.options));
+        let has_timed_out = now - since >= nanos(ready_timeout(&self.input.test));
         if !has_timed_out || self.input.has_recovery_phase() {
             return None;
         }

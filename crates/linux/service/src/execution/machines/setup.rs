@@ -46,7 +46,7 @@ pub(in crate::execution) fn time_limit(run: Option<&SharedRun>, deadline: Durati
     let Some(state) = run.and_then(SharedRun::try_state) else { return deadline };
 
     // An adaptive deadline already extends itself while the step makes progress.
-    if state.startup.setups.running.is_empty() || state.input.options.adapts_deadline {
+    if state.startup.setups.running.is_empty() || state.input.test.times.adapts_deadline {
         return deadline;
     }
     deadline.saturating_mul(DEADLINES_PER_STEP)

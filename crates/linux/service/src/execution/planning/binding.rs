@@ -20,13 +20,14 @@ use crate::execution::state::faults::Branch;
 use crate::execution::state::order::{Binding, Draft, Order, SharedOrder};
 use crate::execution::state::{SharedRun, State};
 use crate::job::Job;
-use crate::options::Options;
 use crate::protocol::{Course, Snapshots};
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, faults, scenes, starts, sweep};
+use crate::test::Test;
 use kernel::control;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use world::parts::{Act, Links, nanos};
 use world::{Fault, Origin, Place};
@@ -37,7 +38,7 @@ impl Order {
         job.case.seed = sweep::run_seed(&job.case);
         let draft = match job.course {
             Course::Scheduled(bounds, steps, idle_limit, unlisted_faults) => {
-                let mut draft = Draft::new(&mut job.case, &job.options, bounds, steps, idle_limit);
+                let mut draft = Draft::new(&mut job.case, &job.test, bounds, steps, idle_limit);
                 draft.unlisted_faults = unlisted_faults;
                 Some(draft)
             }
@@ -49,8 +50,8 @@ impl Order {
 
 impl SharedRun {
     /// Creates a run, and schedules what may happen from its first moment on.
-    pub(in crate::execution) fn new(case: Option<&ServiceCase>, options: Options) -> Self {
-        let mut state = State::new(case, options);
+    pub(in crate::execution) fn new(case: Option<&ServiceCase>, test: Arc<Test>) -> Self {
+        let mut state = State::new(case, test);
         state.set_disks();
         if state.input.settings().name_server {
             control::start_name_server();
@@ -69,9 +70,9 @@ impl SharedRun {
     /// Creates the run of an order.
     pub(in crate::execution) fn of_order(order: &SharedOrder) -> Self {
         let locked = order.lock();
-        let Job { case, options, .. } = &locked.job;
+        let Job { case, test, .. } = &locked.job;
         let prefix = starts::prefix(case);
-        let shared = Self::new(Some(prefix.as_ref().unwrap_or(case)), *options);
+        let shared = Self::new(Some(prefix.as_ref().unwrap_or(case)), test.clone());
         let mut state = shared.state();
         state.binding = Binding::new(order.clone(), prefix.is_some());
         if prefix.is_none() {
@@ -194,7 +195,7 @@ impl State {
         }
 
         // After the heal, the time for the recovery is running, so it must be the same too.
-        let recovery = |case| recovery_time(case, &self.input.options);
+        let recovery = |case| recovery_time(case, &self.input.test);
         settings(old) == settings(new)
             && self.has_same_past_faults(old, new, &taken, now)
             && self.has_same_past_calls(old, new, &taken, now)

@@ -60,7 +60,7 @@ impl SharedRun {
             let client = state.topology.client_count();
             let process = state.clients.take_process();
             let give_up = state.input.case().map(|case| case.clients.give_up);
-            let give_up = give_up.or(state.input.options.call_timeout).unwrap_or(CALL_TIMEOUT);
+            let give_up = give_up.or(state.input.test.times.call_timeout).unwrap_or(CALL_TIMEOUT);
             let workload = state.clients.script.clone().expect("a script has declared it");
             (Call { id, at: Duration::ZERO, client, to, op }, process, workload, give_up)
         };

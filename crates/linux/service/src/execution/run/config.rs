@@ -2,16 +2,16 @@
 
 use crate::execution::secrets::{Secrets, mask_label};
 use crate::job::Job;
-use crate::options::{NOON, Options};
 use crate::protocol::{Detail, Shown};
 use crate::scenario::starts;
+use crate::test::{NOON, Test};
 use kernel::Config;
 use std::time::Duration;
 use world::case::Settings;
 
 /// Returns the settings with which the kernel starts a job.
 pub(super) fn configure(
-    Job { case, options, detail, deadline, snapshots, .. }: &Job,
+    Job { case, test, detail, deadline, snapshots, .. }: &Job,
     shown: &Shown,
 ) -> Config {
     let start = starts::of(case);
@@ -20,7 +20,7 @@ pub(super) fn configure(
     // A system must start without faults, and a start that several cases share must not depend on
     // one of them. Both begin with the defaults, and get the case's network and sync time once the
     // machines have started.
-    let (network, sync) = match options.client_kind.is_system() || start.is_some() {
+    let (network, sync) = match test.awaits_startup() || start.is_some() {
         true => Default::default(),
         false => (case.network.clone(), case.sync),
     };
@@ -37,22 +37,22 @@ pub(super) fn configure(
         real_threads: deadline.is_none(),
         // A system formats message texts at once: the secrets to mask grow during its run, and the
         // formatting is cheap compared with running its programs.
-        defers_texts: !options.client_kind.is_system(),
+        defers_texts: !test.has_driver(),
         logs_effects: true,
-        logs_locked_reads: options.requests.is_some(),
+        logs_locked_reads: test.requests().is_some(),
         echo: shown.echo,
         strace: shown.strace.clone(),
-        mask: Secrets::for_kernel(options),
+        mask: Secrets::for_kernel(test),
         label_mask: Some(mask_label),
-        date: Some(start_date(settings, options)),
-        unsimulated: options.unsimulated,
+        date: Some(start_date(settings, test)),
+        unsimulated: test.machines.unsimulated.clone(),
         ..Config::default()
     }
 }
 
 /// Returns when the wall clocks start. A test with prepared disks resumes at the date at which they
 /// were complete.
-fn start_date(settings: &Settings, options: &Options) -> u64 {
-    let date = options.resumes_at.or(settings.date).unwrap_or(NOON);
+fn start_date(settings: &Settings, test: &Test) -> u64 {
+    let date = test.preparation.resumes_at.or(settings.date).unwrap_or(NOON);
     date.saturating_add(settings.date_delay_s.unwrap_or(0))
 }

@@ -31,7 +31,7 @@ pub(super) fn halted(order: &SharedOrder, halt: &kernel::Halt) -> Ran {
     let scheduled = SharedRun::current().and_then(|run| finish_case(&mut *run.try_state()?, order));
 
     // The kernel's message names the test's option, which a command sets with a flag.
-    let setting = if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
+    let setting = order.lock().job.test.deadline_setting();
     let why = halt.to_string().replace("deadline_s", setting);
     Ran { scheduled, ..Outcome::unknown(why).into() }
 }
@@ -122,7 +122,7 @@ fn find_drift(state: &State) -> Vec<String> {
     let mut drift = state.missed_service_faults();
     if let Some(case) = state.input.case() {
         drift.extend(vary::drift(case, state.input.varied()));
-        drift.extend(roles::drift(case, &state.input.options));
+        drift.extend(roles::drift(case, &state.input.test));
     }
     drift
 }

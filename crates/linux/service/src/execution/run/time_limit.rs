@@ -35,13 +35,13 @@ pub(super) fn check_deadlock(state: &mut State) {
 /// Handles [`Due::End`]: postpones the limit, begins the overtime, or ends the run.
 pub(super) fn check(state: &mut State) {
     // A plain test has no heal and no calls to wait for, and a limit only if it sets one.
-    if state.input.options.is_plain {
+    if state.input.test.is_plain() {
         let what = "the test is still running at its `finish_timeout`";
         return state.found(Verdict::violated("progress", "no end", what));
     }
     let Some(case) = state.input.case() else { return };
 
-    let own_limit = state.input.options.finish_timeout;
+    let own_limit = state.input.test.times.finish_timeout;
     let default_limit = case.end_at - case.heal_at;
     let deadline = idle_from(state, case) + nanos(own_limit.unwrap_or(default_limit));
 

@@ -22,8 +22,9 @@ use world::parts::nanos;
 impl Scheduler {
     /// Picks one of the test's `admin` commands with probability `odds`, if the test has any.
     pub(super) fn pick_admin(&mut self, odds: odds::Percent) -> Option<Role> {
-        let name = self.pick(self.shared.options().admin)?;
-        self.chance(odds).then_some(Role::Admin(name))
+        let roles = Vec::from_iter((0..self.shared.test().admin().len()).map(Role::Admin));
+        let role = self.pick(&roles)?;
+        self.chance(odds).then_some(role)
     }
 
     /// Makes an update and then runs a command, and injects `fault` during or after the command.

@@ -76,7 +76,7 @@ impl Scheduler {
         self.until(UNLIMITED, is_any_free).await;
         clients.retain(|client| self.is_free(&self.shared.state(), *client));
         // Favor one client, because session guarantees apply only within a client's own calls.
-        let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.client_kind.is_program();
+        let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.quota.is_some();
         let client = if is_loyal { *clients.first()? } else { self.pick(&clients)? };
         let to = if self.servers.contains(&to) { to } else { self.server() };
         self.add_call(role, client, to).await
@@ -98,7 +98,7 @@ impl Scheduler {
     fn take_operation(&mut self, role: Role) -> Option<usize> {
         // A program's operation is only its role, so it can be used any number of times.
         if self.draft.servers.is_some() {
-            let admin = self.shared.options().admin;
+            let admin = self.shared.test().admin();
             return self.draft.ops.iter().position(|op| Role::of(op, admin) == Some(role));
         }
 

@@ -8,9 +8,9 @@ use crate::execution::state::State;
 use crate::execution::state::faults::Adversary;
 use crate::execution::state::input::Decisions;
 use crate::execution::state::order::{Draft, TourBounds};
-use crate::options::Options;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, tours};
+use crate::test::Test;
 use explorer::Data;
 use explorer::engine::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
@@ -29,7 +29,7 @@ impl Draft {
     /// Takes the operations out of a case, and removes all generic faults but wrong clocks.
     pub(in crate::execution) fn new(
         case: &mut ServiceCase,
-        options: &Options,
+        test: &Test,
         bounds: Brief,
         decisions_left: u32,
         idle_limit: Duration,
@@ -43,20 +43,20 @@ impl Draft {
             case.network = case.network.calm();
         }
 
-        let tour = tours::is_tour(case, options).then(|| TourBounds {
+        let tour = tours::is_tour(case, test).then(|| TourBounds {
             own_kinds: take_aimed_kinds(case),
-            failover_wait: options.fault_period.unwrap_or(FAILOVER_WAIT),
+            failover_wait: test.times.fault_period.unwrap_or(FAILOVER_WAIT),
         });
         let usual = if tour.is_some() { WAITS_PER_TOUR * FAILOVER_WAIT } else { FAULT_PERIOD };
-        let period = options.fault_period.unwrap_or(usual);
+        let period = test.times.fault_period.unwrap_or(usual);
         case.heal_at += period;
         case.end_at += period;
 
         Self {
             bounds,
             ops,
-            client_kind: options.client_kind,
-            servers: options.servers,
+            quota: test.programs().map(|programs| programs.operations),
+            servers: test.servers().map(str::to_owned),
             tour,
             period,
             idle_limit,
@@ -67,13 +67,13 @@ impl Draft {
 
     /// Returns whether the clients are programs that choose their own servers and operations.
     pub(super) fn is_blind(&self) -> bool {
-        self.client_kind.is_program() && self.servers.is_none()
+        self.quota.is_some() && self.servers.is_none()
     }
 
     /// Returns how many more calls a client program must get to reach its fixed number of
     /// operations, or `None` if it has no such number.
     pub(super) fn missing_calls(&self, case: &ServiceCase, client: u16) -> Option<u16> {
-        let quota = self.client_kind.quota().filter(|_| self.is_blind())?;
+        let quota = self.quota.filter(|_| self.is_blind())?;
         let calls = case.calls.iter().filter(|call| call.client == client);
         Some(quota.saturating_sub(calls.count() as u16))
     }

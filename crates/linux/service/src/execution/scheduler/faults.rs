@@ -302,7 +302,7 @@ impl Scheduler {
 
         let mut time = 0;
         if outages.iter().any(|outage| !outage.keeps_process()) {
-            time = self.shared.options().startup_time.map_or(8 * self.sync, nanos);
+            time = self.shared.test().times.startup_time.map_or(8 * self.sync, nanos);
         }
         if !outages.is_empty() {
             time += self.pick(&PAUSES_MS).unwrap_or_default() * MILLISECOND;

@@ -23,7 +23,7 @@ impl Scheduler {
     /// before the same timeout next expires, to race with the connections behind a proxy too.
     pub(super) async fn race_idle_timers(&mut self) {
         let Some(wait_s) = self.pick(&WAITS_S) else { return };
-        let is_program = self.draft.client_kind.is_program();
+        let is_program = self.draft.quota.is_some();
         // Simulating idle servers costs real time, so limit the wait.
         let longest =
             if is_program { nanos(self.draft.idle_limit) / 4 } else { SHORT_WAIT_S * SECOND };

@@ -139,8 +139,7 @@ impl Scheduler {
 
         // Tests with closures are fast and run more cases, so they need this kind of round in only
         // half as many of them.
-        let relapse_one_in =
-            odds::RELAPSE_ONE_IN * if draft.client_kind.is_program() { 1 } else { 2 };
+        let relapse_one_in = odds::RELAPSE_ONE_IN * if draft.quota.is_some() { 1 } else { 2 };
         let nodes = Vec::from_iter((0..case.nodes.len() as u16).map(NodeId));
         let names = case.nodes.iter().map(|node| &node.name);
         let style = match draft.tour {
@@ -156,6 +155,7 @@ impl Scheduler {
             rng,
             servers: draft
                 .servers
+                .as_ref()
                 .map_or_else(|| nodes.clone(), |group| roles::members(names, group)),
             nodes,
             latency: nanos(case.network.slowest),

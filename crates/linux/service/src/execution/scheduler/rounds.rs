@@ -31,7 +31,7 @@ impl Scheduler {
         // Only a client that keeps its connection open can race with an idle timeout.
         let clients = self.shared.state().topology.clients().to_vec();
         let has_pool =
-            self.draft.client_kind.is_program() || clients.into_iter().any(control::has_connection);
+            self.draft.quota.is_some() || clients.into_iter().any(control::has_connection);
         let races = self.races_idle_timers && has_pool;
         let reserve = reserve + if races { idle::CALLS } else { 0 };
         self.reserved = reserve.min(self.calls_left);
@@ -64,7 +64,7 @@ impl Scheduler {
     async fn warm_up(&mut self) {
         self.until(UNLIMITED, |state| state.clients.workload.is_some()).await;
         if !self.shared.state().binding.has_loaded {
-            self.sleep(self.shared.options().startup_time.map_or(0, nanos)).await;
+            self.sleep(self.shared.test().times.startup_time.map_or(0, nanos)).await;
         }
         self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
         self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);

@@ -11,30 +11,31 @@ use crate::execution::state::input::Decisions;
 use crate::execution::state::order::Draft;
 use crate::execution::state::trace::{Trace, Transfer};
 use crate::kinds::{AIMED_KINDS, KINDS};
-use crate::options::{ClientKind, Options};
 use crate::scenario::ServiceCase;
 use crate::scenario::event::EventData;
 use crate::scenario::starts::tests::{case, fault, ms};
+use crate::test::{Programs, Test, WorkloadKind};
 use explorer::engine::Brief;
 use node::{NodeId, Rng};
 use std::collections::BTreeSet;
 use world::parts::Syscall;
 use world::{Address, EventKind, FaultKind, Faults, Kind, Origin, Seed, TraceEvent};
 
-const PROGRAMS: ClientKind = ClientKind::Programs {
-    operations: 2,
-    has_history: true,
-    may_pace: true,
-    has_script: false,
-    has_final: false,
-};
+const PROGRAMS: bool = true;
+const CLOSURES: bool = false;
 
 /// An update from 10 to 20 ms, whose client has called node 0.
 const UPDATE: Sample = Sample { to: NodeId(0), begun_at: 10 * MILLISECOND, took: 10 * MILLISECOND };
 
-fn draft(case: &mut ServiceCase, client_kind: ClientKind) -> Draft {
-    let options = Options { client_kind, fault_period: Some(ms(500)), ..Options::default() };
-    Draft::new(case, &options, Brief { kinds: KINDS, calls: 3, first_read: 2 }, u32::MAX, ms(0))
+/// Returns the draft of a case, whose clients may be programs with two calls each.
+fn draft(case: &mut ServiceCase, has_programs: bool) -> Draft {
+    let mut test = Test::default();
+    test.times.fault_period = Some(ms(500));
+    if has_programs {
+        let programs = Programs { operations: 2, ..Programs::default() };
+        test.workload = WorkloadKind::Programs(Box::new(programs));
+    }
+    Draft::new(case, &test, Brief { kinds: KINDS, calls: 3, first_read: 2 }, u32::MAX, ms(0))
 }
 
 fn styles(allowed: Faults, nodes: usize) -> impl Iterator<Item = Style> {
@@ -98,7 +99,7 @@ fn only_a_cluster_gets_the_theme_of_short_terms() {
 #[test]
 fn a_draft_keeps_only_operations_and_wrong_clocks() {
     let (mut case, original) = (case(), case());
-    let draft = draft(&mut case, ClientKind::Closures);
+    let draft = draft(&mut case, CLOSURES);
     assert!(draft.ops.iter().eq(original.calls.iter().map(|call| &call.op)));
     assert_eq!((case.calls, &case.faults[..]), (Vec::new(), &original.faults[..1]));
     assert_eq!(case.heal_at, original.heal_at + ms(500));
@@ -109,7 +110,7 @@ fn a_draft_keeps_only_operations_and_wrong_clocks() {
 fn few_drafts_keep_a_noisy_network() {
     let is_noisy = |seed: &u64| {
         let mut case = ServiceCase { seed: Seed(*seed), ..case() };
-        draft(&mut case, ClientKind::Closures);
+        draft(&mut case, CLOSURES);
         case.network.loss > 0
     };
     assert!((60..140).contains(&(0..800).filter(is_noisy).count()));
@@ -118,24 +119,24 @@ fn few_drafts_keep_a_noisy_network() {
 #[test]
 fn a_scheduled_case_has_the_calls_that_its_clients_need() {
     // The scheduler has added one call, and the run has ended 100 ms after the heal.
-    let calls = |client_kind, is_cut_off| {
+    let calls = |has_programs, is_cut_off| {
         let mut run = case();
-        let draft = draft(&mut run, client_kind);
+        let draft = draft(&mut run, has_programs);
         run.calls.push(case().calls.remove(0));
         let decisions = Decisions { chosen_ops: vec![2], ..Decisions::default() };
         let calls = draft.calls(&run, &decisions, is_cut_off, 1600 * MILLISECOND);
         calls.iter().map(|call| (call.id, call.client, call.op, call.at)).collect::<Vec<_>>()
     };
     let (added, late) = ((0, 0, 2, ms(100)), |id, client| (id, client, 0, ms(1601)));
-    assert_eq!(calls(ClientKind::Closures, false), [added]);
-    assert_eq!(calls(ClientKind::Closures, true), [added, late(1, 0)]);
+    assert_eq!(calls(CLOSURES, false), [added]);
+    assert_eq!(calls(CLOSURES, true), [added, late(1, 0)]);
     assert_eq!(calls(PROGRAMS, false), [added, late(1, 0), late(2, 1), late(3, 1)]);
 }
 
 #[test]
 fn a_scheduled_case_is_never_without_calls() {
     let mut case = case();
-    let draft = draft(&mut case, ClientKind::Closures);
+    let draft = draft(&mut case, CLOSURES);
     assert_eq!(draft.calls(&case, &Decisions::default(), false, 0).len(), 1);
 }
 

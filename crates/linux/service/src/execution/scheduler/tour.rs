@@ -233,7 +233,7 @@ impl Scheduler {
 
     /// Takes the victim out, waits for the failover, calls the victim, and brings it back.
     async fn tour_round(&mut self, victim: NodeId) {
-        if self.shared.options().has_transactions {
+        if self.shared.test().has_transactions() {
             self.overlap_transactions().await;
         }
 

@@ -4,8 +4,7 @@
 //! them in what it writes about that log.
 
 use super::escapes::Reading;
-use super::{Found, Secret, Secrets, base64_forms};
-use crate::options;
+use super::{ENVIRONMENT, Found, Secret, Secrets, base64_forms};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -44,7 +43,7 @@ pub fn mask_credentials<'a>(
 }
 
 fn none() -> Secrets {
-    Secrets::of(&[], options::current().hosts, &[])
+    Secrets::of(&[], ENVIRONMENT.get().map_or(&[], |environment| &environment.hosts), &[])
 }
 
 impl Secrets {

@@ -5,14 +5,14 @@
 //! labels with those of a masked run. So each of its texts from a run is masked as a run would.
 
 use super::{Secrets, cut_login};
-use crate::options::Options;
+use crate::test::Test;
 use toml::{Table, Value};
 
 /// Returns the text of a saved case without the secrets of a test with these options.
-pub(crate) fn mask_saved_case(options: &Options, text: &str) -> String {
+pub(crate) fn mask_saved_case(test: &Test, text: &str) -> String {
     // The error of an invalid file is reported when it is read.
     let Ok(original) = text.parse::<Table>() else { return text.to_owned() };
-    let secrets = Secrets::new(options);
+    let secrets = Secrets::new(&test.environment);
 
     let mut file = original.clone();
     for (key, value) in &mut file {
@@ -85,8 +85,9 @@ fn a_file_loses_its_secrets_and_keeps_its_operations() {
         text.parse::<Table>().expect("TOML").to_string()
     };
 
-    let options = Options { secrets: &[("TOKEN", "made-up-token")], ..Options::default() };
+    let mut test = Test::default();
+    test.environment.secrets.push(("TOKEN".into(), "made-up-token".into()));
     let masked = file("$TOKEN", "auth");
-    assert_eq!(mask_saved_case(&options, &file("made-up-token", "auth sesame")), masked);
-    assert_eq!(mask_saved_case(&options, &masked), masked);
+    assert_eq!(mask_saved_case(&test, &file("made-up-token", "auth sesame")), masked);
+    assert_eq!(mask_saved_case(&test, &masked), masked);
 }

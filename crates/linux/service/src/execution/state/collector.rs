@@ -6,7 +6,7 @@
 
 use crate::evidence::judge::{Actor, Event, Role};
 use crate::evidence::recovery::Asked;
-use crate::options::ClientKind;
+use crate::test::Test;
 use node::NodeId;
 use std::collections::BTreeMap;
 use world::Faults;
@@ -15,7 +15,7 @@ use world::parts::STOPPING;
 /// The events of a run's evidence. An operation's number is its position among those begun.
 #[derive(Default)]
 pub(in crate::execution) struct Collector {
-    client_kind: ClientKind,
+    has_driver: bool,
     /// The events, each with its time.
     events: Vec<(u64, Event)>,
     /// The commands that have run on the body's machine, each with its start, in order.
@@ -27,8 +27,8 @@ pub(in crate::execution) struct Collector {
 }
 
 impl Collector {
-    pub(super) fn new(client_kind: ClientKind) -> Self {
-        Self { client_kind, ..Self::default() }
+    pub(super) fn new(test: &Test) -> Self {
+        Self { has_driver: test.has_driver(), ..Self::default() }
     }
 
     pub(in crate::execution) fn report(&mut self, at: u64, event: Event) {
@@ -65,7 +65,7 @@ impl Collector {
     /// Records a response to a Rust test. The harness cannot see what the body does with a
     /// response, so it counts every one as checked.
     pub(in crate::execution) fn respond(&mut self, started: u64, end: u64) {
-        if !self.client_kind.is_system() {
+        if !self.has_driver {
             self.report(end, Event::Response { started });
         }
     }
@@ -75,7 +75,7 @@ impl Collector {
     pub(in crate::execution) fn begin(&mut self, text: &str) {
         let name = text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
         let is_kind = |name: &&str| name.starts_with(char::is_uppercase);
-        let kind = name.filter(is_kind).filter(|_| !self.client_kind.is_system());
+        let kind = name.filter(is_kind).filter(|_| !self.has_driver);
         let kind = kind.map(str::to_owned);
 
         let now = kernel::now();
@@ -129,9 +129,7 @@ impl Collector {
             }
             // A Rust test can check a scripted fault in other ways, such as by a call that must
             // fail. So keep only those that stop a process and are followed by a call.
-            Event::Fault { kind, .. } => {
-                self.client_kind.is_system() || STOPPING.has(kind) && *at <= last_call
-            }
+            Event::Fault { kind, .. } => self.has_driver || STOPPING.has(kind) && *at <= last_call,
             _ => true,
         });
 

@@ -9,7 +9,7 @@ use super::export::Export;
 use super::invariants::Invariants;
 use crate::evidence::Fact;
 use crate::evidence::judge::Event;
-use crate::options::ClientKind;
+use crate::test::Test;
 use checkers::{Anomaly, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,8 +33,8 @@ pub(in crate::execution) struct Findings {
 }
 
 impl Findings {
-    pub(super) fn new(client_kind: ClientKind) -> Self {
-        Self { collector: Collector::new(client_kind), ..Self::default() }
+    pub(super) fn new(test: &Test) -> Self {
+        Self { collector: Collector::new(test), ..Self::default() }
     }
 
     /// Records a verdict, unless there is one. `State::found` also wakes the body for it.

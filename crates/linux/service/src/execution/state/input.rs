@@ -3,25 +3,26 @@
 //! A *case* is one generated set of calls and faults. The *first run* of a test has none: it only
 //! collects what the test's body declares, so that cases can be generated.
 
-use crate::options::Options;
 use crate::scenario::ServiceCase;
 use crate::scenario::anchors::{self, Anchor, LONGEST_WAIT};
 use crate::scenario::config::Config;
 use crate::scenario::faults;
 use crate::scenario::vary::Varied;
+use crate::test::Test;
 use explorer::Data;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use world::case::Settings;
 use world::parts::{Plan, Tag, nanos};
 use world::{Call, Fault, FaultKind, Kind, Origin, Place, TraceEvent};
 
-/// The options and the case that a run executes.
+/// The test and the case that a run executes.
 ///
 /// A run has a case from its start, or never gets one. The case may be replaced by one that would
 /// have run identically so far, and a scheduler may add to it. A varied setting must be declared
 /// with the same list of values each time.
 pub(in crate::execution) struct Input {
-    pub(in crate::execution) options: Options,
+    pub(in crate::execution) test: Arc<Test>,
     case: Option<ServiceCase>,
     /// The settings of the first run.
     first_settings: Settings,
@@ -40,10 +41,10 @@ pub(in crate::execution) struct Decisions {
 }
 
 impl Input {
-    pub(super) fn new(case: Option<ServiceCase>, options: Options) -> Self {
+    pub(super) fn new(case: Option<ServiceCase>, test: Arc<Test>) -> Self {
         let mut first_settings = Settings::default();
-        first_settings.name_server = options.name_server;
-        Self { options, case, first_settings, varied: Vec::new(), decisions: Decisions::default() }
+        first_settings.name_server = test.machines.name_server;
+        Self { test, case, first_settings, varied: Vec::new(), decisions: Decisions::default() }
     }
 
     pub(in crate::execution) fn case(&self) -> Option<&ServiceCase> {
@@ -64,14 +65,9 @@ impl Input {
         self.case.is_none()
     }
 
-    /// Returns whether the test is a `tribunal.toml`, and not a Rust test.
-    pub(in crate::execution) fn is_system(&self) -> bool {
-        self.options.client_kind.is_system()
-    }
-
     /// Returns whether the run has a recovery phase, as each case does whose clients are programs.
     pub(in crate::execution) fn has_recovery_phase(&self) -> bool {
-        !self.is_first_run() && self.options.client_kind.is_program()
+        !self.is_first_run() && self.test.has_client_programs()
     }
 
     /// Returns the case's seed, or 0 in the first run.
@@ -146,7 +142,9 @@ impl Input {
     pub(super) fn vary(&mut self, setting: &Varied) -> usize {
         let index = match &self.case {
             Some(case) => setting.index_in(case),
-            None => self.options.prepared_values.get(self.varied.len()).copied().unwrap_or(0),
+            None => {
+                self.test.preparation.prepared_values.get(self.varied.len()).copied().unwrap_or(0)
+            }
         };
 
         let name = &setting.name;

@@ -118,7 +118,7 @@ impl Machine {
         let id = control::machine(ip, name);
         // No fault stops the tester, whose commands may write many temporary files.
         if name != TESTER {
-            let paths = input.options.allow_unchecked.iter().map(PathBuf::from);
+            let paths = input.test.rules.allow_unchecked.iter().map(PathBuf::from);
             control::cover_strays(id, paths.filter(|path| path.is_absolute()).collect());
         }
         // Only a run with a case has an origin for each node's first start.
@@ -155,7 +155,7 @@ impl Machine {
             crash_loop: None,
             stable_time: None,
             ready_at: 0,
-            startup_time: nanos(input.options.time_to_start()),
+            startup_time: nanos(input.test.time_to_start()),
             sync_delay: 0,
             host: Host::new(OriginId(boot)),
             power: None,

@@ -29,8 +29,8 @@ mod waiters;
 
 pub(crate) use shared::{Body, SharedRun};
 
-use crate::options::Options;
 use crate::scenario::ServiceCase;
+use crate::test::Test;
 use agenda::Agenda;
 use checkers::Verdict;
 use clients::Clients;
@@ -42,6 +42,7 @@ use node::NodeId;
 use order::Binding;
 use startup::Startup;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use topology::Topology;
 use trace::Trace;
 use waiters::Waiters;
@@ -74,8 +75,8 @@ pub(super) struct State {
 
 impl State {
     /// Creates the machines of a run, with nothing scheduled yet. The first run has no case.
-    pub(super) fn new(case: Option<&ServiceCase>, options: Options) -> Self {
-        let input = Input::new(case.cloned(), options);
+    pub(super) fn new(case: Option<&ServiceCase>, test: Arc<Test>) -> Self {
+        let input = Input::new(case.cloned(), test);
         Self {
             binding: Binding::default(),
             startup: Startup::new(&input),
@@ -83,7 +84,7 @@ impl State {
             faults: Adversary::new(case),
             agenda: Agenda::default(),
             trace: Trace::new(),
-            findings: Findings::new(options.client_kind),
+            findings: Findings::new(&input.test),
             driven: Driven::default(),
             waiters: Waiters::default(),
             topology: Topology::new(&input),

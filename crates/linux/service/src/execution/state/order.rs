@@ -7,7 +7,6 @@
 
 use crate::evidence::liveness::Excused;
 use crate::job::Job;
-use crate::options::ClientKind;
 use crate::protocol::{Attempt, Patience, Snapshots};
 use crate::scenario::scenes;
 use explorer::Data;
@@ -207,9 +206,10 @@ impl Binding {
 pub(in crate::execution) struct Draft {
     pub(in crate::execution) bounds: Brief,
     pub(in crate::execution) ops: Arc<[Data]>,
-    pub(in crate::execution) client_kind: ClientKind,
+    /// The number of calls of each client, if the clients are programs.
+    pub(in crate::execution) quota: Option<u16>,
     /// The group of machines that client programs are told to call.
-    pub(in crate::execution) servers: Option<&'static str>,
+    pub(in crate::execution) servers: Option<String>,
     /// Set if the case is a [tour](crate::scenario::tours).
     pub(in crate::execution) tour: Option<TourBounds>,
     /// The longest period of faults.

@@ -8,8 +8,8 @@
 
 use super::State;
 use crate::evidence::Fact;
-use crate::options::Options;
 use crate::scenario::vary::Varied;
+use crate::test::Test;
 use checkers::Verdict;
 use kernel::control;
 use node::NodeId;
@@ -28,7 +28,7 @@ pub(crate) struct SharedRun(Arc<Shared>);
 
 struct Shared {
     /// A copy for the panic hook, which must not wait for the lock.
-    options: Options,
+    test: Arc<Test>,
     state: Mutex<State>,
 }
 
@@ -41,7 +41,7 @@ static CURRENT: Mutex<Option<SharedRun>> = Mutex::new(None);
 
 impl SharedRun {
     pub(in crate::execution) fn of(state: State) -> Self {
-        Self(Arc::new(Shared { options: state.input.options, state: Mutex::new(state) }))
+        Self(Arc::new(Shared { test: state.input.test.clone(), state: Mutex::new(state) }))
     }
 
     /// Returns the run in progress.
@@ -54,9 +54,9 @@ impl SharedRun {
         *CURRENT.lock().unwrap_or_else(PoisonError::into_inner) = shared;
     }
 
-    /// Returns the options, without locking the state.
-    pub(in crate::execution) fn options(&self) -> &Options {
-        &self.0.options
+    /// Returns the test, without locking the state.
+    pub(in crate::execution) fn test(&self) -> &Test {
+        &self.0.test
     }
 
     /// Locks the state.

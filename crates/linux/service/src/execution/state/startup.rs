@@ -25,7 +25,7 @@ impl Startup {
     pub(super) fn new(input: &Input) -> Self {
         let has_shared_start = input.case().and_then(starts::of).is_some();
         Self {
-            is_starting: has_shared_start || input.is_system(),
+            is_starting: has_shared_start || input.test.awaits_startup(),
             readiness_waits: 0,
             setups: Setups::default(),
         }

@@ -72,7 +72,7 @@ impl Topology {
             clients: Vec::new(),
             tester: None,
             has_script: false,
-            script_names: input.options.client_kind.script_names(),
+            script_names: input.test.script_names(),
             membership: Membership::default(),
         };
         if let Some(case) = input.case() {
@@ -111,7 +111,7 @@ impl Topology {
         }
 
         // A serial run has only the first client, and a server may store its client's address.
-        if input.options.requests.is_some()
+        if input.test.requests().is_some()
             && let [first, others @ ..] = &self.clients[..]
         {
             others.iter().for_each(|other| control::masquerade(*other, *first));

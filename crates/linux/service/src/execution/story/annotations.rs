@@ -39,7 +39,7 @@ impl State {
         // Add the events that explain a failure, and mark the calls that the verdict is about.
         add_rereads(trace, topology, events, lookups);
         add_hangups(trace, topology, input, events);
-        if !input.is_system() {
+        if !input.test.has_driver() {
             add_partial_reads(trace, topology, events);
             add_dropped_futures(trace, topology, events);
         }
@@ -107,7 +107,7 @@ impl State {
     fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
         // With `[requests]`, the serial oracle judges only after the run, and judges all requests
         // together, so the calls cannot be taken from `verdict`.
-        let calls = match self.input.options.requests {
+        let calls = match self.input.test.requests() {
             Some(_) => self.driven.cited.clone(),
             None => self.cited_calls(verdict),
         };

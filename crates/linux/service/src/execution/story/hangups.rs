@@ -106,7 +106,7 @@ pub(in crate::execution) fn add_hangups(
         let is_server = carries_requests(stream);
         let is_hang_up = !is_server && verb != "times out";
         // A system's trace shows the end of the client's command instead.
-        if is_hang_up && input.is_system() {
+        if is_hang_up && input.test.has_driver() {
             continue;
         }
         let Some(node) = topology.column(machine) else { continue };

@@ -139,7 +139,7 @@ impl State {
             self.faults.service.answered.extend(peer);
         }
         if let Some((one, other)) = node.zip(peer)
-            && self.input.is_system()
+            && self.input.test.has_driver()
         {
             self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
         }

@@ -37,7 +37,7 @@ pub(in crate::execution) fn explain_start(state: &State, test: &str) -> String {
             );
         }
     }
-    for note in input.options.notes.iter() {
+    for note in input.test.notes.iter() {
         lines += &format!("\n  note     {note}");
     }
     format!("{lines}\n  logs     {logs}")

@@ -18,13 +18,13 @@ const MAX_GROUPS: usize = 12;
 
 /// Returns whether the drops of a whole run can be watched. They cannot if the case preempts
 /// threads by single-stepping or with breakpoints, which watching would disturb.
-pub(in crate::execution) fn may_watch_drops(Job { case, options, .. }: &Job) -> bool {
+pub(in crate::execution) fn may_watch_drops(Job { case, test, .. }: &Job) -> bool {
     let is_stepped = |Config { choices, .. }: &Config| {
         choices.stepping.is_some()
             || choices.breakpoints.is_some()
             || choices.preempt.iter().any(|own| own.instruction.is_some())
     };
-    !options.client_kind.is_system() && !case.nodes.iter().any(is_stepped)
+    !test.has_driver() && !case.nodes.iter().any(is_stepped)
 }
 
 impl SharedRun {

@@ -26,7 +26,7 @@ pub(in crate::execution) fn join_transactions(
     let is_power_loss = |event: &RunEvent| {
         event.what == EventKind::Fault && input.fault_kind(event) == Some(FaultKind::PowerLoss)
     };
-    if input.options.requests.is_none() || events.iter().any(is_power_loss) {
+    if input.test.requests().is_none() || events.iter().any(is_power_loss) {
         return;
     }
 

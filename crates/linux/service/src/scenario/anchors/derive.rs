@@ -1,7 +1,6 @@
 //! Derives a case's anchors from one of its runs. The shrinker tests each result.
 
 use super::{Anchor, Effect, Event, Timeline};
-use crate::options::ClientKind;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Service, ServiceCase, anchors, faults, starts};
 use std::cmp::Reverse;
@@ -38,11 +37,8 @@ pub(in crate::scenario) fn paced(
     service: &Service,
 ) -> ServiceCase {
     let mut case = case.clone();
-    let can_wait = !matches!(
-        service.options.client_kind,
-        ClientKind::Programs { may_pace: false, .. }
-            | ClientKind::Programs { has_history: false, .. }
-    );
+    let programs = service.test.programs();
+    let can_wait = programs.is_none_or(|programs| programs.may_pace && programs.has_history);
     if !can_wait {
         return case;
     }

@@ -7,7 +7,6 @@
 use super::ROLLOUT_PAUSE;
 use super::error_replies::{OUTLASTING_REPEATS, SOME_REPEATS};
 use crate::kinds::pick;
-use crate::options::ClientKind;
 use crate::scenario::timing::{self, moment};
 use crate::scenario::{Group, Service, ServiceCase};
 use node::{NodeId, Rng, mix};
@@ -42,7 +41,7 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
 
     // `available_during` is judged only under its own kinds of faults, so a quarter of the cases
     // keep no others.
-    let available = service.options.available_kinds();
+    let available = service.test.available_kinds();
     if !available.is_empty() && rng.below(4) == 0 {
         case.faults.retain(|fault| available.has(fault.kind.kind()));
         case.network = case.network.calm();
@@ -57,7 +56,7 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
         return Vec::new();
     }
     // Among a Rust test's default faults, resets would otherwise get half of all cases.
-    let is_default = kinds == [FaultKind::Reset] && !service.options.client_kind.is_system();
+    let is_default = kinds == [FaultKind::Reset] && !service.test.has_driver();
     if is_default && has_others && rng.below(2) == 0 {
         return Vec::new();
     }
@@ -113,7 +112,7 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[FaultKind], ser
 
     let members = victims(drawer.case, service, FaultKind::Replace);
     let is_only_kind = service.faults == Faults::NONE.with(FaultKind::Replace);
-    let is_system = service.options.client_kind.is_system();
+    let is_system = service.test.has_driver();
     let share = if is_system { SYSTEM_REPLACEMENTS } else { RUST_REPLACEMENTS };
     if members.len() > 1 && (is_only_kind || drawer.rng.below(100) < share) {
         let node = pick(&mut drawer.rng, &members);
@@ -204,10 +203,9 @@ impl Drawer<'_> {
 
         let call = pick(rng, &calls);
         let delay = moment(rng, reach.min(case.heal_at - call.at));
-        match service.options.client_kind {
-            // Without a history, only the start of a client's first call is observable.
-            ClientKind::Programs { has_history: false, .. } => Place::At(call.at + delay),
-            _ => Place::AfterCall { call: call.id, delay },
+        match service.test.sees_each_call() {
+            true => Place::AfterCall { call: call.id, delay },
+            false => Place::At(call.at + delay),
         }
     }
 
@@ -273,7 +271,7 @@ impl Drawer<'_> {
         let lasts = pick(&mut self.rng, &[ms(3000), ms(8000), ms(8000), ms(30_000)]);
 
         // A test's own `fault_period` is a limit, so there the heal may end the stall.
-        if self.service.options.fault_period.is_none() {
+        if self.service.test.times.fault_period.is_none() {
             timing::delay_heal(self.case, lasts);
         }
         self.add(place, Kind::StalledSync { node, lasts });
@@ -335,8 +333,8 @@ impl Drawer<'_> {
 
         // Make room before the heal for each machine to start in turn.
         let step = match self.group(node).and_then(|group| group.first_start) {
-            Some((took, _)) if self.service.options.client_kind.is_system() => took + ROLLOUT_PAUSE,
-            _ => self.service.options.time_to_start(),
+            Some((took, _)) if self.service.test.awaits_startup() => took + ROLLOUT_PAUSE,
+            _ => self.service.test.time_to_start(),
         };
         timing::stretch(self.case, self.service, step * (1 + steps.len() as u32));
 

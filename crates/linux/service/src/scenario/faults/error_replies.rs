@@ -61,9 +61,9 @@ impl Service {
     pub fn error_reply(&self, machine: &Config, status: ErrorStatus, repeats: u16) -> Breakage {
         let only_dependencies = !self.lists_error_reply(machine);
         let longest =
-            if self.options.requests.is_some() { LONGEST_FOR_REQUESTS } else { MAX_OUTAGE };
+            if self.test.requests().is_some() { LONGEST_FOR_REQUESTS } else { MAX_OUTAGE };
 
-        let lasts = match self.options.fault_period {
+        let lasts = match self.test.times.fault_period {
             Some(period) if only_dependencies => period,
             Some(period) => period.max(LISTED_LENGTH),
             // Machines that are busy while idle make a long wait expensive.

@@ -115,7 +115,7 @@ impl Shrinker<'_> {
 
     /// Shrinks a case from the sweep. It has one fault or hold, which already has its anchor.
     fn shrink_swept(&mut self) {
-        if self.service.options.requests.is_none() {
+        if self.service.test.requests().is_none() {
             self.drop_unswept_calls();
         }
         self.minimize_losses();

@@ -109,7 +109,7 @@ impl Scenes {
 
     /// Returns all requests of the journey: its writes, the refused ones, and one for the reads.
     pub(super) fn requests(&self) -> &'static Requests {
-        self.judge.requests()
+        &service::recording::current().expect("the first run has recorded the journey").requests
     }
 
     /// Returns the requests that have a scene.
@@ -133,7 +133,7 @@ impl Scenes {
     }
 
     /// Returns the entries of `mask` that name no read, and leave nothing out in these scenes.
-    pub(super) fn unused_masks(&self, scenes: &[&Scene]) -> Vec<&'static String> {
+    pub(super) fn unused_masks(&self, scenes: &[&Scene]) -> Vec<&String> {
         let reads = &journey().reads;
         let is_used = |entry: &String| {
             reads.iter().any(|read| read.name == *entry)

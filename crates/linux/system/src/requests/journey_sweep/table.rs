@@ -106,7 +106,7 @@ impl Report {
     /// Adds a row for each write that has a scene, and notes those that were not tested.
     fn add_writes(&mut self, progress: &Progress<'_>, service: &Service) {
         let scenes = &progress.sweep.scenes;
-        let allowed = service.options().allow_unchecked;
+        let allowed = &service.test().rules.allow_unchecked;
 
         for (index, request) in scenes.writes().iter().enumerate() {
             let name = request.name.as_str();
