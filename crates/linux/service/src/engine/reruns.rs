@@ -161,7 +161,7 @@ impl Processes {
 
         // An undecided failure is no violation, but must not pass silently.
         ran.evidence.facts.extend(ran.observed.undecided(&controls));
-        if ran.observed.health(&controls) == Health::Undecided {
+        if matches!(ran.observed.health(&controls), Health::Undecided | Health::Refused) {
             ran.drift
                 .push("an operation fails after the heal, and may or may not be refused".into());
         }

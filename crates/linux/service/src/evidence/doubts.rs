@@ -99,6 +99,16 @@ impl Fact {
                      faults has had. {OK_ADVICE}"
                 ),
             ),
+            LastingRefusal(function) => (
+                function.as_str(),
+                By(CalmLastingRefusal(function.clone())),
+                format!(
+                    "{function:?} is only refused after the faults, even {:?} later and without \
+                     a rival, but succeeds without them. Look for something that a fault leaks, \
+                     such as a lock",
+                    recovery::LIMIT
+                ),
+            ),
             UnclearFailure(function) => (
                 function.as_str(),
                 ByOtherCases,
@@ -160,7 +170,7 @@ impl Fact {
             | SingleStepped | Breakpoints { .. } | Planned | BreakpointsRanOut | OpaqueCode
             | Scene(_) | Sent { .. } | Failover(_) | Replaced | Removed | CalmRuns { .. }
             | CalmRefusal(_) | Replicates(_) | Varied { .. } | Variation(_) | Invariant { .. }
-            | Http(_) => return None,
+            | CalmLastingRefusal(_) | Http(_) => return None,
         };
         Some(Doubt { name: name.to_owned(), text, settlement })
     }

@@ -50,6 +50,10 @@ pub enum Fact {
     UnexplainedError(Refusal),
     /// An operation has failed so without any fault.
     CalmRefusal(Refusal),
+    /// After the heal, this function has only been refused, although it succeeds in the controls.
+    LastingRefusal(String),
+    /// This function has only been refused in a whole round of a control.
+    CalmLastingRefusal(String),
     /// The client has not made an operation of a probe.
     SkippedProbe,
     /// Something may be wrong that no check has judged: see [`Fact::doubtful`].
@@ -336,6 +340,8 @@ impl Fact {
             | Unreachable(text)
             | KeepsExiting(text)
             | UnclearFailure(text)
+            | LastingRefusal(text)
+            | CalmLastingRefusal(text)
             | Duplicated(text)
             | Note(text)
             | Serial(text)

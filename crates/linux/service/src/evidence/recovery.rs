@@ -17,8 +17,12 @@
 //! attempt ends with silence, an error, a `fail` (which may be a refusal), or an *answer* (a
 //! success, or a known refusal). A cluster's [`Probe`]s are such operations too: its reads,
 //! updates, digests and `admin` commands, each with attempts on every server.
+//!
+//! An answer shows that a server is up, but a refusal does not show that the operation still works.
+//! [`refusals`] judges the operations that get nothing better.
 
 mod observed;
+mod refusals;
 #[cfg(test)]
 mod tests;
 mod watch;
@@ -62,6 +66,8 @@ pub(crate) enum Health {
     Healthy,
     /// The controls cannot distinguish a refusal from an outage.
     Undecided,
+    /// The operation is only refused, although it succeeds in the controls.
+    Refused,
     /// The faults have left the system worse than its controls.
     Outage,
 }
@@ -93,7 +99,7 @@ impl Score {
                 Response::Silent => Rank::Silent,
                 Response::Error(_) => Rank::Error,
                 Response::Fail(_) => Rank::Fail,
-                Response::Answered => Rank::Answered,
+                Response::Refused | Response::Answered => Rank::Answered,
             });
             if attempt.is_answered() {
                 machines.insert(attempt.machine);
@@ -251,15 +257,15 @@ impl Controls {
 }
 
 /// Returns whether the attempts that started after the last fault already show recovery: there is
-/// at least one, and the last of each function was answered. Earlier ones may fail while the system
-/// recovers, but a working `read` must not hide a broken `write`.
+/// at least one, and the last of each function has succeeded. Earlier ones may fail while the
+/// system recovers, but a working `read` must not hide a broken `write`.
 pub(crate) fn shows_recovery<'a>(later: impl Iterator<Item = &'a Asked>) -> bool {
     let mut last_by_function = BTreeMap::new();
     for asked in later {
         last_by_function.insert(&asked.function, asked);
     }
 
-    !last_by_function.is_empty() && last_by_function.into_values().all(Asked::is_answered)
+    !last_by_function.is_empty() && last_by_function.into_values().all(Asked::is_success)
 }
 
 /// Returns the violation of a system in which `function` does not work again.
@@ -312,6 +318,12 @@ impl Observed {
             }
             let own = round.iter().filter(|asked| asked.probe.is_none());
             judged_functions.extend(own.map(|asked| &asked.function));
+        }
+
+        for asked in self.lasting_refusals(controls) {
+            if !unanswered.iter().any(|other| other.asked.is_same_operation(asked)) {
+                unanswered.push(Unanswered { asked, health: Health::Refused });
+            }
         }
         unanswered
     }
@@ -393,7 +405,9 @@ impl Observed {
             // A possible refusal is no violation however long it lasts, so it gets less time.
             Health::Undecided => WELL.checked_sub(elapsed),
             // A lease or a backoff may still run out. Keep asking, for the last time at the limit.
-            Health::Outage => LIMIT.checked_sub(elapsed).map(|left| left.min(WELL)),
+            Health::Refused | Health::Outage => {
+                LIMIT.checked_sub(elapsed).map(|left| left.min(WELL))
+            }
         }
     }
 
@@ -403,7 +417,7 @@ impl Observed {
         let mut unanswered = self.unanswered(controls);
         unanswered.retain(|attempt| attempt.asked.probe.as_ref() == Some(probe));
         let health = unanswered.iter().map(|attempt| attempt.health).max()?;
-        Some(if health == Health::Outage { LIMIT } else { WELL })
+        Some(if health == Health::Undecided { WELL } else { LIMIT })
     }
 
     /// Judges a run that has had all its time. `who` names the command that ran the rounds.
@@ -489,13 +503,16 @@ impl Observed {
             }
         }
         for Unanswered { asked, health } in self.unanswered(controls) {
-            if health == Health::Undecided {
-                facts.push(asked.doubt());
+            match health {
+                Health::Undecided => facts.push(asked.doubt()),
+                Health::Refused => facts.push(Fact::LastingRefusal(asked.function.clone())),
+                Health::Healthy | Health::Outage => {}
             }
         }
 
         let calm = controls.both().into_iter().flat_map(Self::attempts);
         facts.extend(calm.filter_map(Asked::refusal).map(Fact::CalmRefusal));
+        facts.extend(controls.refused_functions().into_iter().map(Fact::CalmLastingRefusal));
         facts
     }
 }

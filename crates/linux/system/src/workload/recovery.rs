@@ -154,23 +154,21 @@ impl Run<'_> {
         let is_conditional = is_conditional && !is_command;
         let machine = recovery.replier(role, start);
 
+        // The checker can sometimes tell that a refusal is the only correct result. That costs a
+        // whole check, so it is asked only after the workload.
+        let asks_checker = is_conditional && (is_final || recovery.is_added());
+        let must_refuse = || asks_checker && self.must_refuse(&function, invocation);
+
         let response = match (end["type"].as_str(), end["refused"].as_bool()) {
-            // A success shows a working system, and so does a failure with `"refused": true`.
-            (Some("ok"), _) | (_, Some(true)) => Response::Answered,
+            (Some("ok"), _) => Response::Answered,
+            (_, Some(true)) if must_refuse() => Response::Answered,
+            (_, Some(true)) => Response::Refused,
             _ if is_command => Response::ANY_ERROR,
             // No machine has replied, as after a timeout, or the client has reported no result.
             _ if machine.is_none() || end.is_null() => Response::Silent,
-            // A plain failure may be a correct refusal or an outage. The checker can sometimes
-            // distinguish them, but that costs a whole check, so it is asked only after the
-            // workload.
-            (Some("fail"), None) => {
-                let asks_checker = is_conditional && (is_final || recovery.is_added());
-                if asks_checker && self.must_refuse(&function, invocation) {
-                    Response::Answered
-                } else {
-                    Response::Fail(fingerprint(end))
-                }
-            }
+            // A plain failure may be a correct refusal or an outage.
+            (Some("fail"), None) if must_refuse() => Response::Answered,
+            (Some("fail"), None) => Response::Fail(fingerprint(end)),
             _ => Response::Error(fingerprint(end)),
         };
 
@@ -180,7 +178,7 @@ impl Run<'_> {
         let key = if is_own_final { key_of(invocation) } else { None };
         let is_touched = is_own_final
             && !is_conditional
-            && response != Response::Answered
+            && response < Response::Refused
             && self.has_client_success(key.as_deref());
 
         let failure = match json::word(&end["error"]) {

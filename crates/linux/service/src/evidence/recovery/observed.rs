@@ -24,7 +24,9 @@ pub enum Response {
     Error(u64),
     /// A machine has replied, and the client has recorded `fail` without a mark.
     Fail(u64),
-    /// It has succeeded, or the client or the model says that its refusal is healthy.
+    /// The client says that a healthy system may refuse it in this way.
+    Refused,
+    /// It has succeeded, or the model requires its refusal.
     Answered,
 }
 
@@ -180,8 +182,17 @@ impl Asked {
         Some(Self { function: "a request".to_owned(), response, ..Self::default() })
     }
 
-    pub(super) fn is_answered(&self) -> bool {
+    pub(crate) fn is_answered(&self) -> bool {
+        self.response >= Response::Refused
+    }
+
+    pub(super) fn is_success(&self) -> bool {
         self.response == Response::Answered
+    }
+
+    /// Returns whether it has ended with a `fail` that is a refusal, or may be one.
+    pub(super) fn may_be_refused(&self) -> bool {
+        self.is_fail() || self.response == Response::Refused
     }
 
     pub(crate) fn is_fail(&self) -> bool {

@@ -1,15 +1,16 @@
 //! Tables of runs, each with its controls and its health.
 
-use super::Health::{Healthy, Outage, Undecided};
+use super::Health::{Healthy, Outage, Refused, Undecided};
 use super::*;
 
 /// Parses rounds of reads, separated by spaces. A digit is an answer from that machine, `-` is
-/// silence, `!` an error, and a letter a `fail` with that text.
+/// silence, `!` an error, `#` a marked refusal, and a letter a `fail` with that text.
 fn observed(rounds: &str, like: &Asked) -> Observed {
     let asked = |sign: char| {
         let (response, machine) = match sign {
             '-' => (Response::Silent, None),
             '!' => (Response::Error(0), Some(0)),
+            '#' => (Response::Refused, Some(0)),
             '0'..='9' => (Response::Answered, Some(sign as u16 - u16::from(b'0'))),
             _ => (Response::Fail(sign.into()), Some(0)),
         };
@@ -41,6 +42,10 @@ fn a_failure_is_an_outage_only_if_both_controls_do_better() {
         ("a final that asks only once", plain, "- ", "0 ", "0 ", Undecided),
         ("a final that needs the clients' notes", plain, "a a", "0 0", " ", Undecided),
         ("a lock that may be held", conditional, "a a", "0 0", "0 0", Undecided),
+        ("a leaked lock", conditional, "## ##", "0 0", "0 0", Refused),
+        ("a leaked lock without a mark", conditional, "a a", "a0 0", "0 0", Refused),
+        ("a lease that has run out", conditional, "## #0", "0 0", "0 0", Healthy),
+        ("a stock that has run out", plain, "## ##", "0# ##", "0 0", Healthy),
         ("a drained queue", conditional, "00a", "", "", Healthy),
         ("a dead replica", plain, "1! 1!", "10 10", "10 10", Outage),
         ("a new leader", plain, "a1", "0 0", "0 0", Healthy),

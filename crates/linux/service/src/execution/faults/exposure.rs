@@ -9,7 +9,7 @@
 //! as faults, because a healthy system sees such schedules too.
 
 use crate::evidence::Fact;
-use crate::evidence::recovery::{Asked, RequiredCall, Response};
+use crate::evidence::recovery::{Asked, RequiredCall};
 use crate::execution::state::State;
 use crate::scenario::anchors::Anchor;
 use crate::scenario::event::EventData;
@@ -71,8 +71,7 @@ impl State {
         let asked = self.driven.recovery.ending.take();
 
         // An error that is an answer, such as a failed compare-and-set, shows an available server.
-        let failure = failure
-            .filter(|_| asked.iter().all(|exchange| exchange.response != Response::Answered));
+        let failure = failure.filter(|_| asked.iter().all(|exchange| !exchange.is_answered()));
 
         // With `available_during = "none"`, requests must be answered until the first fault.
         let has_requests = self.input.options.requests.is_some();
