@@ -59,8 +59,8 @@ pub(crate) struct Comparison {
     lasting_words: Vec<OnceCell<BTreeSet<u64>>>,
     /// The trend of each field of numbers.
     trends: OnceCell<BTreeMap<u64, Trend>>,
-    /// The fields whose numbers are higher after each disturbance.
-    skipping_fields: RefCell<BTreeMap<Disturbance, BTreeSet<u64>>>,
+    /// The fields whose numbers are higher after each disturbance, unless that run has failed.
+    skipping_fields: RefCell<BTreeMap<Disturbance, Result<BTreeSet<u64>, Verdict>>>,
 }
 
 /// Another result of a serial run, aligned with the model.

@@ -34,13 +34,25 @@ impl Oracle<'_> {
             return Ok(false);
         }
 
-        let skips = |disturbance| self.skips(number.comparison, number.field, disturbance);
-        if number.word.id.is_none() {
-            return Ok(skips(Disturbance::Rollback) && skips(Disturbance::Restart));
+        let is_id = number.word.id.is_some();
+        if is_id && effort == Effort::Quick {
+            return Ok(true);
         }
-        Ok(effort == Effort::Quick
-            || !self.shows(number, Trend::Repeats, effort)?
-                && (skips(Disturbance::Rollback) || skips(Disturbance::Restart)))
+        if is_id && self.shows(number, Trend::Repeats, effort)? {
+            return Ok(false);
+        }
+
+        // One experiment can decide: an id that skips, or a plain number that does not. An
+        // experiment that has failed matters only if the other leaves the question open.
+        let mut failure = None;
+        for disturbance in [Disturbance::Rollback, Disturbance::Restart] {
+            match self.skips(number.comparison, number.field, disturbance) {
+                Ok(skips) if skips == is_id => return Ok(skips),
+                Ok(_) => {}
+                Err(verdict) => failure = Some(verdict),
+            }
+        }
+        failure.map_or(Ok(!is_id), Err)
     }
 
     /// Returns whether a gap could explain a change, although its number is not written like an id.
@@ -56,7 +68,7 @@ impl Oracle<'_> {
         let field = || field_of(&comparison.model.output, change.model.words.start);
         case.may_have_gaps()
             && comparison.numbers(change).is_some_and(|[model, actual]| actual > model)
-            && self.skips(comparison, field(), Disturbance::Rollback)
+            && self.skips(comparison, field(), Disturbance::Rollback).unwrap_or(true)
     }
 
     /// Returns whether a number looks like one that a request has drawn, before any experiment.
@@ -84,14 +96,25 @@ impl Oracle<'_> {
         })
     }
 
-    /// Returns whether a field of a result skips under a disturbance.
-    fn skips(&self, comparison: &Comparison, field: u64, disturbance: Disturbance) -> bool {
+    /// Returns whether a field of a result skips under a disturbance. The error is an unknown
+    /// verdict, because an experiment that the system does not survive shows nothing.
+    fn skips(
+        &self,
+        comparison: &Comparison,
+        field: u64,
+        disturbance: Disturbance,
+    ) -> Result<bool, Verdict> {
         let mut known = comparison.skipping_fields.borrow_mut();
-        let fields = known.entry(disturbance).or_insert_with(|| {
-            // An experiment that the system does not survive shows nothing about sequences.
-            self.skipping_fields(comparison, disturbance).unwrap_or_default()
-        });
-        fields.contains(&field)
+        let experiment = || self.skipping_fields(comparison, disturbance);
+        let why = match known.entry(disturbance).or_insert_with(experiment) {
+            Ok(fields) => return Ok(fields.contains(&field)),
+            Err(Verdict::Unknown(why)) => why.clone(),
+            Err(verdict) => verdict.to_string(),
+        };
+        Err(Verdict::Unknown(format!(
+            "a number is higher than in the serial run, and the experiment that shows whether it \
+             comes from a sequence with a gap has failed: {why}"
+        )))
     }
 
     /// Makes an experiment, and returns the fields of a result that skip.

@@ -30,6 +30,8 @@ pub struct System {
     pub hasty_state: Option<String>,
     /// The last state of the runs with these disturbances.
     pub disturbed_states: Vec<(Disturbance, String)>,
+    /// The disturbance with which a run has no verdict.
+    pub fatal_disturbance: Option<Disturbance>,
 }
 
 impl System {
@@ -50,6 +52,7 @@ impl System {
             aged_state: None,
             hasty_state: None,
             disturbed_states: Vec::new(),
+            fatal_disturbance: None,
         }
     }
 
@@ -90,7 +93,11 @@ impl System {
 
     pub fn with_oracle<T>(&self, work: impl FnOnce(&mut Oracle<'_>) -> T) -> T {
         let survey = self.survey().expect("the serial runs are a model");
-        work(&mut Oracle::new(&self.requests, &|position| Ok(self.run(position)), &survey))
+        let run = |position: &Position| match position.serial.disturbance {
+            own @ Some(_) if own == self.fatal_disturbance => Err(Verdict::Unknown("down".into())),
+            _ => Ok(self.run(position)),
+        };
+        work(&mut Oracle::new(&self.requests, &run, &survey))
     }
 
     pub fn judge(&self, log: &[Entry]) -> Finding {

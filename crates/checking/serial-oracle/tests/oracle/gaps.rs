@@ -5,6 +5,7 @@
 //! but the case is correct. The oracle must accept such a *gap*, and still report a wrong id.
 
 use crate::common::{System, entry, log, ok};
+use checkers::Verdict;
 use history::requests::Disturbance::{self, Restart, Rollback};
 use history::requests::{Entry, Outcome, Part, Reply, Request};
 use serial_oracle::{Case, Finding, Oracle, Position, Survey};
@@ -92,6 +93,27 @@ fn an_experiment_shows_a_sequence_that_no_reply_names() {
     assert!(!accepts_gap("quantity", "null", &[Rollback], "3"));
     assert!(!accepts_gap("price", "null", &[Restart], "3"));
     assert!(!accepts_gap("count", "1", &[Rollback, Restart], "3"));
+}
+
+#[test]
+fn an_experiment_that_fails_rules_out_no_gap() {
+    let judge = |key: &str, fatal, skips_after: &[Disturbance]| {
+        let seat = |value: &str| format!(r#"[{{"seat": "B", "{key}": {value}}}]"#);
+        let mut system = System::new(&[&seat("null"), &seat("2")]).replying(&["booked", SOLD_OUT]);
+        system.disturbed_states = skips_after.iter().map(|each| (*each, seat("3"))).collect();
+        system.fatal_disturbance = Some(fatal);
+
+        let log = after_failure_of(0, "booked", &seat("34"));
+        let case = Case { log: &log, shares_start: true, may_expire: true };
+        system.with_oracle(|oracle| oracle.judge(case))
+    };
+
+    assert!(matches!(judge("order_id", Restart, &[]), Err(Verdict::Unknown(_))));
+    assert!(matches!(judge("booking", Rollback, &[Restart]), Err(Verdict::Unknown(_))));
+
+    // The other experiment decides these.
+    assert!(matches!(judge("order_id", Rollback, &[Restart]), Ok(Finding::Matches)));
+    assert!(matches!(judge("quantity", Rollback, &[]), Ok(Finding::Differs { .. })));
 }
 
 #[test]
