@@ -29,8 +29,8 @@ pub use disks::{
     set_disk_model, slow_sync, was_refused,
 };
 pub use files::{
-    cover_strays, host_reads, import, program_inputs, project, restore_shared_files, shared_files,
-    stray_doubts, stray_file, stray_writes, take_sightings,
+    cover_strays, exempt_strays, host_reads, import, program_inputs, project, restore_shared_files,
+    shared_files, stray_doubts, stray_file, stray_writes, take_sightings,
 };
 pub use logs::{effects, exchange_records, records, take_excerpts};
 pub use network::{

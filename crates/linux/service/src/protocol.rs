@@ -70,6 +70,8 @@ pub(crate) struct Attempt {
     pub(crate) excused: Excused,
     /// The groups that a control may restart, to see whether that makes them work again.
     pub(crate) restartable: Vec<String>,
+    /// The files in `/tmp` that power losses leave intact. See `engine::notes`.
+    pub(crate) spared_notes: Vec<PathBuf>,
     /// Whether the clients start after the shared start. See `engine::late_clients`.
     pub(crate) has_late_clients: bool,
     /// Whether the run ends as soon as it knows whether it needs late clients. Such a run does not

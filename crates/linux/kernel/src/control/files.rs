@@ -64,7 +64,13 @@ pub fn import(directory: &Path) -> io::Result<Image> {
 /// Lets the faults of a machine's disk reach the shared files that only it writes, except those at
 /// or below the `exempt` paths.
 pub fn cover_strays(machine: Id, exempt: Vec<PathBuf>) {
-    with_kernel(|kernel| kernel.fs.cover_strays(machine, exempt));
+    with_kernel(|kernel| kernel.fs.cover_strays(machine));
+    exempt_strays(exempt);
+}
+
+/// Keeps the faults of all disks off the shared files at or below these paths.
+pub fn exempt_strays(paths: Vec<PathBuf>) {
+    with_kernel(|kernel| kernel.fs.exempt_strays(paths));
 }
 
 /// Returns the shared files on which the run's verdict may wrongly depend.

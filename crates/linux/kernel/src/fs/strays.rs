@@ -64,7 +64,7 @@ struct Spared {
 pub(super) struct Strays {
     /// The machines whose disks cover their strays.
     machines: node::Set<Id>,
-    exempt: Vec<PathBuf>,
+    exempt: BTreeSet<PathBuf>,
     /// The machine whose disk logs each stray.
     writers: BTreeMap<Ino, Id>,
     shared: BTreeSet<Ino>,
@@ -88,10 +88,14 @@ fn is_below_notes(path: &Path) -> bool {
 }
 
 impl FileSystem {
-    /// Extends a machine's disk to its strays, except those at or below the `exempt` paths.
-    pub(crate) fn cover_strays(&mut self, machine: Id, exempt: Vec<PathBuf>) {
+    /// Extends a machine's disk to its strays.
+    pub(crate) fn cover_strays(&mut self, machine: Id) {
         self.strays.machines.insert(machine);
-        self.strays.exempt = exempt;
+    }
+
+    /// Keeps faults off the strays at or below these paths.
+    pub(crate) fn exempt_strays(&mut self, paths: Vec<PathBuf>) {
+        self.strays.exempt.extend(paths);
     }
 
     pub(crate) fn stray_doubts(&self) -> StrayDoubts {

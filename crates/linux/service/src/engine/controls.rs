@@ -151,3 +151,13 @@ pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
     }
     Some(case)
 }
+
+/// Returns the request for a case from [`case_as_run`], which has the scheduler's decisions.
+pub(super) fn request_for(request: &Request, case: &ServiceCase) -> Request {
+    let course = match request.course {
+        Course::Scheduled(..) => Course::Planned,
+        course => course,
+    };
+    let case = toml::to_string(case).expect("a case that was read from TOML");
+    Request { case, course, ..request.clone() }
+}

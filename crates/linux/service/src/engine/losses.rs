@@ -5,10 +5,10 @@
 //! case runs again with power losses that keep every write. No machine is excused for those, and
 //! one that still cannot start fails the case.
 
-use super::controls::case_as_run;
+use super::controls::{case_as_run, request_for};
 use super::processes::Processes;
 use crate::evidence::Fact;
-use crate::protocol::{Course, Ran, Request};
+use crate::protocol::{Ran, Request};
 use checkers::Verdict;
 
 impl Processes {
@@ -31,13 +31,7 @@ impl Processes {
             return ran;
         }
 
-        // The scheduler's decisions are part of the case now.
-        let course = match request.course {
-            Course::Scheduled(..) => Course::Planned,
-            course => course,
-        };
-        let case = toml::to_string(&case).expect("a case that was read from TOML");
-        let intact = self.run(Request { case, course, ..request.clone() });
+        let intact = self.run(request_for(request, &case));
         match &intact.outcome.verdict {
             Verdict::Holds => {}
             Verdict::Unknown(why) => ran.outcome.verdict = undecided(why),

@@ -10,6 +10,7 @@ mod interface;
 mod late_clients;
 mod liveness;
 mod losses;
+mod notes;
 mod prepare;
 mod processes;
 pub(crate) mod requests;

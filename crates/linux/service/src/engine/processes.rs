@@ -502,7 +502,7 @@ impl Processes {
             }
         }
         self.memory().has_failed |= ran.outcome.verdict.is_violated();
-        self.check_losses(&request, ran)
+        self.check_losses(&request, self.check_notes(&request, ran))
     }
 
     /// Serves a request with a single run, which is warm if possible.

@@ -105,6 +105,8 @@ pub enum Fact {
     StrayWrite(String),
     /// A node used this shared file after a fault that could have damaged it, but spared it.
     UnreachedFile(String),
+    /// The case has failed after a power loss has damaged this file in `/tmp`, which others read.
+    DamagedNote(String),
     /// One machine sent data to another.
     Traffic,
     /// A machine refused a connection, as this text says, because it listens on another address.
@@ -337,6 +339,7 @@ impl Fact {
             | Fallback(text)
             | StrayWrite(text)
             | UnreachedFile(text)
+            | DamagedNote(text)
             | Unreachable(text)
             | KeepsExiting(text)
             | UnclearFailure(text)

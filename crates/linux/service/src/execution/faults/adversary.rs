@@ -45,6 +45,8 @@ impl SharedRun {
                 MachineAction::Crash(machine) => control::crash(machine),
                 MachineAction::Terminate { node, grace } => self.terminate(node, grace),
                 MachineAction::LosePower { node, machine, cause, loss } => {
+                    let notes = self.state().binding.spared_notes();
+                    control::exempt_strays(notes);
                     let writes = control::lose_power(machine, &loss);
                     self.state().note_losses(node, cause, writes);
                 }

@@ -11,7 +11,7 @@ use kernel::{StrayDoubts, control};
 const MAX_PATHS: usize = 5;
 
 /// Records the files that faults could not reach, and withdraws a violation that a damaged note may
-/// have caused.
+/// have caused. `engine::notes` finds out whether it has.
 pub(in crate::execution) fn check_strays(findings: &mut Findings, verdict: &mut Verdict) {
     let StrayDoubts { unreached, damaged_notes } = control::stray_doubts();
     for path in unreached.iter().take(MAX_PATHS) {
@@ -19,6 +19,9 @@ pub(in crate::execution) fn check_strays(findings: &mut Findings, verdict: &mut 
     }
     if let Some((note, anomaly)) = damaged_notes.first().zip(verdict.anomaly()) {
         *verdict = doubt_failure(note, &anomaly.signature());
+        for note in &damaged_notes {
+            findings.add(Fact::DamagedNote(note.display().to_string()));
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use crate::scenario::scenes;
 use explorer::Data;
 use explorer::engine::Brief;
 use history::requests::Serial;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use world::Faults;
@@ -83,6 +84,7 @@ struct Told {
     patience: Option<Patience>,
     error_shapes: Option<Vec<u64>>,
     excused: Option<Excused>,
+    spared_notes: Option<Vec<PathBuf>>,
     has_late_clients: Option<bool>,
 }
 
@@ -154,6 +156,12 @@ impl Binding {
         self.told.excused.insert(excused).clone()
     }
 
+    /// Returns [`Attempt::spared_notes`].
+    pub(in crate::execution) fn spared_notes(&mut self) -> Vec<PathBuf> {
+        let notes = self.attempt().spared_notes;
+        self.told.spared_notes.insert(notes).clone()
+    }
+
     /// Returns [`Attempt::restartable`], which is the same for all orders that ask for it.
     pub(in crate::execution) fn restartable(&self) -> Vec<String> {
         self.attempt().restartable
@@ -182,6 +190,7 @@ impl Binding {
             patience,
             error_shapes,
             excused,
+            spared_notes,
             has_late_clients,
             restartable: _,
             serial: _,
@@ -194,6 +203,7 @@ impl Binding {
             && told.patience.as_ref().is_none_or(|told| told == patience)
             && told.error_shapes.as_ref().is_none_or(|told| told == error_shapes)
             && told.excused.as_ref().is_none_or(|told| told == excused)
+            && told.spared_notes.as_ref().is_none_or(|told| told == spared_notes)
             && told.has_late_clients.is_none_or(|told| told == *has_late_clients)
             && told
                 .scene
