@@ -177,6 +177,9 @@ impl Fact {
     }
 }
 
+/// The most doubts that a report describes. Each of a thousand shared files may be one.
+const MAX_REASONS: usize = 5;
+
 const OK_ADVICE: &str = "If a healthy service may answer so, return that as an `Ok` value";
 
 impl Campaign<'_> {
@@ -204,6 +207,11 @@ impl Campaign<'_> {
             }
             let text = self.describe(&doubt, count);
             reasons.extend(self.unless_intended(&doubt.name, count.seed, text));
+        }
+
+        if reasons.len() > MAX_REASONS {
+            let others = plural(reasons.split_off(MAX_REASONS).len(), "further observation");
+            reasons.push(Reason::from(format!("{others} could not be judged either")));
         }
         reasons
     }

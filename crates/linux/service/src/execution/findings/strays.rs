@@ -7,14 +7,11 @@ use crate::execution::state::findings::Findings;
 use checkers::Verdict;
 use kernel::{StrayDoubts, control};
 
-/// The maximum number of files to report for one case.
-const MAX_PATHS: usize = 5;
-
 /// Records the files that faults could not reach, and withdraws a violation that a damaged note may
 /// have caused. `engine::notes` finds out whether it has.
 pub(in crate::execution) fn check_strays(findings: &mut Findings, verdict: &mut Verdict) {
     let StrayDoubts { unreached, damaged_notes } = control::stray_doubts();
-    for path in unreached.iter().take(MAX_PATHS) {
+    for path in &unreached {
         findings.add(Fact::UnreachedFile(path.display().to_string()));
     }
     if let Some((note, anomaly)) = damaged_notes.first().zip(verdict.anomaly()) {
