@@ -1,6 +1,7 @@
 //! Tests faults of replicated services: a slow failover, a failing drive (`stalled_sync`, `bit_rot`
 //! and `wipe`), and the replacement of a member. Each has a planted bug that it must find.
 
+use crate::green::reports;
 use crate::{Ask, Outcome, asks};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -12,7 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tribunal::service::{Machine, MemberChange, Request};
-use tribunal::{Client, Trial};
+use tribunal::{Client, Trial, Verdict};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {
@@ -25,6 +26,8 @@ enum Bug {
     SkipsChecksum,
     /// A reader asks only one store.
     TrustsOneCopy,
+    /// A store that has loaded ids never answers.
+    HangsAfterRestart,
 }
 
 /// The seconds for which the primary must be down before the backup takes over. No random outage
@@ -123,6 +126,9 @@ async fn save(file: &Path, ids: &[u8], bug: Bug) -> io::Result<bool> {
 async fn store(address: SocketAddr, file: PathBuf, bug: Bug) -> io::Result<()> {
     let mut ids = load(&file, bug)?;
     let listener = TcpListener::bind(address).await?;
+    if bug == Bug::HangsAfterRestart && !ids.is_empty() {
+        std::future::pending::<()>().await;
+    }
     loop {
         let (mut stream, _) = listener.accept().await?;
         let Ok(id) = stream.read_u8().await else { continue };
@@ -235,6 +241,30 @@ async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
     assert!(db.is_lost() && !machines[1].is_lost());
     assert_eq!(script.call(&machines[1], Ask(3)).await, Ok(vec![3]));
 }
+
+/// Loses the first of three stores and restarts the second, before the clients ask them all.
+async fn loses_a_store(trial: Trial, bug: Bug) -> Verdict {
+    let machines = start(&trial, 3, bug);
+    for machine in &machines {
+        machine.wait_for_port(7000).await;
+        request(machine.address(), 1).await.expect("an answer");
+    }
+    machines[0].damage_file("ids");
+    machines[1].restart();
+    machines[1].wait_for_port(7000).await;
+
+    let ask = async |client: Client, _: Ask| Ok(request(client.server, READ).await?);
+    trial.clients(1, asks, ask).await;
+    Verdict::Holds
+}
+
+reports!(a_lost_store_excuses_no_other, {faults: "none", seeds: 4}, {},
+    async |trial| loses_a_store(trial, Bug::HangsAfterRestart).await,
+    ["progress / no recovery", "no answer from db-2"]);
+
+reports!(a_lost_store_need_not_answer, {faults: "none", seeds: 4}, {},
+    async |trial| loses_a_store(trial, Bug::None).await,
+    ["HOLDS"]);
 
 /// Runs two stores, and checks that a replaced one has the id that both had before. A store that
 /// joins copies the other's ids only if `is_careful`.

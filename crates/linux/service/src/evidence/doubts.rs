@@ -126,6 +126,11 @@ impl Fact {
                      other operation was seen to end its wait"
                 ),
             ),
+            MayNeedLost(shape) => (
+                recovery::NAME,
+                ByOtherCases,
+                format!("{shape} works on no server once a machine is lost or has left"),
+            ),
             MayRefuse => (
                 recovery::NAME,
                 ByOtherCases,

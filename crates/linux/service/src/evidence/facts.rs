@@ -225,6 +225,8 @@ pub enum Fact {
     },
     /// A server may be stuck, but this operation also waits without faults, for an unknown reason.
     MayWait(String),
+    /// Operations of this shape work on no server, and may need a machine that is lost or has left.
+    MayNeedLost(String),
     /// The service ends with only errors, but each operation also gets some without faults.
     MayRefuse,
     /// The case has had this variation.
@@ -357,6 +359,7 @@ impl Fact {
             | Invariant { name: text, .. }
             | Uncounted(UncountedOutput { example: text, .. })
             | MayWait(text)
+            | MayNeedLost(text)
             | Doubtful { text, .. }
             | UnexplainedRefusal(Refusal { function: text, .. })
             | UnexplainedError(Refusal { function: text, .. })

@@ -248,8 +248,8 @@ impl<'a> Checks<'a> {
             || self.clients.answers.unconfirmed().is_empty() && self.hung_calls().is_empty()
     }
 
-    /// Returns whether a machine is lost or has left its cluster. The clients may need it, so no
-    /// answers are required then.
+    /// Returns whether a machine is lost or has left its cluster. The clients may need it, so only
+    /// the check of each kind asks for answers then.
     fn has_lost(&self) -> bool {
         self.topology.nodes().any(|node| self.topology.is_gone(node))
     }

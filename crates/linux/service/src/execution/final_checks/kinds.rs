@@ -3,8 +3,12 @@
 //! A *kind* is all operations of one [`shape`]. The kinds take turns, in an order that depends on
 //! the seed, so that some cases read before any update can repair the damage. A follower may refuse
 //! a kind, and so may a server whose data does not allow it: `engine::liveness` excuses both.
+//!
+//! A server that is lost or has left is not asked. A kind that then works nowhere may need that
+//! server, as a write to all replicas does, so it leaves only a doubt.
 
 use super::{BRIEF, Checks};
+use crate::evidence::Fact;
 use crate::evidence::liveness::{
     Excuse, Exhaustion, FailedCall, FinalCheck, SILENCE, Suspicion, shape,
 };
@@ -30,7 +34,8 @@ struct Kind {
     shape: String,
     /// Its latest successful call.
     call: Call<Data>,
-    /// The servers at which it has succeeded, with the other members of their groups.
+    /// The servers at which it has succeeded, with the other members of their groups, unless they
+    /// are gone.
     servers: BTreeSet<NodeId>,
     /// The servers at which it has not succeeded since the heal, or since its last failure. Each
     /// has the latest error of the check, unless the server has given no answer.
@@ -60,7 +65,7 @@ impl SharedRun {
             let state = &*self.state();
             let is_undisturbed = state.faults.injected().is_empty()
                 && state.clients.answers.found.failures.is_empty();
-            if is_undisturbed || Checks::of(state).has_lost() {
+            if is_undisturbed {
                 return Vec::new();
             }
             Checks::of(state).kinds()
@@ -78,6 +83,11 @@ impl SharedRun {
 
         let state = &mut *self.state();
         state.clients.answers.found.is_down = !kinds.iter().any(Kind::works);
+        if Checks::of(state).has_lost() {
+            for kind in kinds.extract_if(.., |kind| !kind.works()) {
+                state.findings.add(Fact::MayNeedLost(kind.shape));
+            }
+        }
         kinds.retain(|kind| kind.failing.len() > allowance(kind));
         kinds.iter().map(|kind| Checks::of(state).describe_failures(kind)).collect()
     }
@@ -129,7 +139,7 @@ impl SharedRun {
 
         for mut kind in kinds {
             kind.doubt_all();
-            let all_but_one = kind.servers.len() - 1;
+            let all_but_one = kind.servers.len().saturating_sub(1);
             let is_patient = true;
             self.try_kind(&mut kind, is_patient, all_but_one, end).await;
             if kind.works() {
@@ -238,7 +248,7 @@ impl Checks<'_> {
             });
             kind.call = call.clone();
             for member in self.topology.members(call.to) {
-                if kind.servers.insert(member) {
+                if !self.topology.is_gone(member) && kind.servers.insert(member) {
                     kind.failing.insert(member, None);
                 }
             }
