@@ -215,7 +215,10 @@ impl Kernel {
 
     fn check_vacant(&mut self, here: Id, at: &Parent, directory: bool) -> Result<(), Errno> {
         match self.child(here, &at.slot)? {
-            Some(_) => fail(libc::EEXIST),
+            Some(inode) => {
+                self.fs.note_found(here, inode);
+                fail(libc::EEXIST)
+            }
             None if at.trailing_slash && !directory => fail(libc::ENOENT),
             None => Ok(()),
         }

@@ -174,6 +174,10 @@ impl FileSystem {
         if self.strays.machines.is_empty() || !self.is_on_host(found.unwrap_or(start)) {
             return;
         }
+        if let Some(inode) = found {
+            self.note_found(here, inode);
+        }
+
         // The inode's own path is the same for all symbolic links that lead to it.
         let path = match found {
             Some(inode) => self.absolute(inode),
@@ -365,15 +369,31 @@ impl FileSystem {
         }
     }
 
-    /// Removes a machine's files from `/run`. Its directories stay, as if each boot made them.
+    /// Removes what a machine has created in `/run`. The directories of the host and of a setup
+    /// stay, because they stand for those that each boot makes.
     fn remove_volatile(&mut self, machine: Id) {
-        for inode in self.strays_of(machine) {
-            if self.purpose(machine, inode) == Purpose::Volatile && !self[inode].is_directory() {
-                for (_, slot) in self[inode].names.clone() {
-                    self.set_entry(&slot, None);
-                }
-                self.evict(inode);
+        let mut inodes = self.strays_of(machine);
+        inodes.retain(|inode| self.purpose(machine, *inode) == Purpose::Volatile);
+        inodes.sort_by_cached_key(|inode| self.absolute(*inode));
+
+        // This order empties each directory before its turn.
+        for inode in inodes.into_iter().rev() {
+            if self[inode].directory().is_ok_and(|directory| !directory.entries.is_empty()) {
+                continue;
             }
+            for (_, slot) in self[inode].names.clone() {
+                self.set_entry(&slot, None);
+            }
+            self.evict(inode);
+        }
+    }
+
+    /// Notes that a machine has found an inode. If that is another's directory in `/run`, it will
+    /// not make its own, so the other's power losses must leave it.
+    pub(super) fn note_found(&mut self, here: Id, inode: Ino) {
+        let is_foreign = self.strays.writers.get(&inode).is_some_and(|writer| *writer != here);
+        if is_foreign && self[inode].is_directory() && self.absolute(inode).starts_with(RUNTIME) {
+            self.share_ancestors(here, inode);
         }
     }
 
