@@ -204,7 +204,7 @@ impl Kernel {
 
     /// Replaces the message that a socket has just opened by an error.
     pub(super) fn answer_with_error(&mut self, id: usize, fault: &ConnectionFault) {
-        let Breakage::Answer { status, repeats, lasts, only_dependencies } = fault.breakage else {
+        let Breakage::Answer { status, repeats, lasts, .. } = fault.breakage else {
             return;
         };
         let Some(other) = self.other_end(id) else { return };
@@ -222,10 +222,9 @@ impl Kernel {
         let http = &mut self.net.connections.http;
         let conversation = http.conversations.get(&flow.number);
 
-        // A gateway passes a dependency's error on to a client that may print only the body, as
-        // `curl -s` does. An empty one would look like a missing value.
-        let has_body =
-            only_dependencies && conversation.is_some_and(|own| !own.title().starts_with("HEAD "));
+        // A client may print only the body, as `curl -s` does. An empty one would look like a
+        // missing value.
+        let has_body = conversation.is_some_and(|own| !own.title().starts_with("HEAD "));
         http.answers
             .insert(flow.number, Answer { status, sequence: replied, has_body, is_sent: false });
         let Some(conversation) = conversation else { return };
