@@ -17,7 +17,7 @@ use node::Map;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// The most memory that all real processes of a simulation may use together.
+/// The most memory that all real processes of a simulation may use together, by default.
 pub(crate) const MAX_MEMORY: u64 = 8 * GIB;
 
 /// Something of which each machine may use a limited amount.
@@ -43,7 +43,8 @@ impl Quota {
             Self::Lines => 1_000_000,
             Self::Output => 256 * MIB,
             Self::Writes => GIB,
-            Self::Processes => 1000,
+            // Each takes milliseconds to start, so a higher limit would be slow to reach.
+            Self::Processes => 500,
             Self::Threads => 10_000,
         }
     }
@@ -111,8 +112,8 @@ impl Kernel {
         }
     }
 
-    /// Explains the end of a simulation that has exceeded [`MAX_MEMORY`].
-    pub(crate) fn describe_memory(&self) -> String {
+    /// Explains the end of a simulation that has exceeded its `limit` on memory.
+    pub(crate) fn describe_memory(&self, limit: u64) -> String {
         let mut by_machine = Map::<Id, u64>::new();
         for process in self.programs.processes.values() {
             let task = process.threads.first().and_then(|thread| self.programs.find(*thread));
@@ -129,7 +130,7 @@ impl Kernel {
         format!(
             "{name} uses the most of more than {} GiB of memory, which is the limit of a case\n  \
              hint     look for a loop that allocates without end, or shrink its heap or its cache",
-            MAX_MEMORY / GIB
+            limit as f64 / GIB as f64
         )
     }
 }

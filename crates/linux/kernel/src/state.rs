@@ -50,6 +50,8 @@ pub struct Config {
     pub deadline: Option<Duration>,
     /// Whether the deadline is renewed, at most 15 times, while the simulation makes progress.
     pub extends_deadline: bool,
+    /// The bytes of memory above which the simulation ends likewise. The default is 8 GiB.
+    pub max_memory: Option<u64>,
     /// The time at which all wall clocks start, in seconds since 1970. The default is 2026-01-01.
     pub date: Option<u64>,
     /// Whether to intercept only calls of the C library's functions, and not raw system calls, as

@@ -148,10 +148,12 @@ pub fn simulate_with_snapshots<T: Send>(
 
     let mut deadline = config.deadline;
     let mut is_out_of_memory = false;
-    let end = watch(&mut deadline, config.extends_deadline, &mut is_out_of_memory, on_offer)
-        .map_err(|reason| describe(reason, deadline))
-        // SAFETY: the thread is joinable, and nothing else joins it.
-        .and_then(|()| unsafe { join(thread, deadline) });
+    let max_memory = config.max_memory.unwrap_or(MAX_MEMORY);
+    let end =
+        watch(&mut deadline, config.extends_deadline, max_memory, &mut is_out_of_memory, on_offer)
+            .map_err(|reason| describe(reason, deadline))
+            // SAFETY: the thread is joinable, and nothing else joins it.
+            .and_then(|()| unsafe { join(thread, deadline) });
 
     steps::disarm();
     // SAFETY: no simulated thread runs again.
@@ -169,7 +171,7 @@ pub fn simulate_with_snapshots<T: Send>(
     }
     // The running thread was stopped as at the deadline, so its own reason would mislead.
     if let Some(kernel) = kernel.filter(|_| is_out_of_memory && end.is_err()) {
-        return Err(Halt { summary: kernel.describe_memory(), stacks: String::new() });
+        return Err(Halt { summary: kernel.describe_memory(max_memory), stacks: String::new() });
     }
     end?;
     Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
@@ -316,11 +318,12 @@ pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
 /// Waits for the simulation to end. When this returns an error, no simulated thread runs again.
 ///
 /// `deadline` is updated whenever it is extended, so that the caller can name the final one.
-/// `is_out_of_memory` is set if the simulation is stopped because it has exceeded [`MAX_MEMORY`].
+/// `is_out_of_memory` is set if the simulation is stopped because it has exceeded `max_memory`.
 #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
 fn watch(
     deadline: &mut Option<Duration>,
     extends: bool,
+    max_memory: u64,
     is_out_of_memory: &mut bool,
     on_offer: &mut dyn FnMut(&mut Paused),
 ) -> Result<(), Reason> {
@@ -335,7 +338,7 @@ fn watch(
 
     loop {
         if measured.elapsed() >= MEMORY_CHECK_INTERVAL {
-            *is_out_of_memory |= footprint::exceeds(MAX_MEMORY);
+            *is_out_of_memory |= footprint::exceeds(max_memory);
             measured = Instant::now();
         }
 

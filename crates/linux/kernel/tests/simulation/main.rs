@@ -57,6 +57,25 @@ fn the_date_outlasts_a_change_of_clocks() {
 }
 
 #[isolated::test]
+fn too_much_memory_halts_the_simulation() {
+    const LIMIT: usize = 128 << 20;
+    let deadline = Some(Duration::from_secs(60));
+    let config = Config { max_memory: Some(LIMIT as u64), deadline, ..Config::default() };
+
+    let halt = kernel::simulate(config, || {
+        run_on(server(), || {
+            let _kept = std::hint::black_box(vec![1_u8; LIMIT]);
+            loop {
+                sleep(Duration::from_millis(1));
+            }
+        })
+    });
+
+    let summary = halt.expect_err("the simulation halts").summary;
+    assert!(summary.starts_with("server uses the most of more than 0.125 GiB"), "{summary}");
+}
+
+#[isolated::test]
 fn time_is_virtual() {
     let took = kernel::simulate(seeded(0), || {
         let start = Instant::now();
