@@ -2,7 +2,8 @@
 //!
 //! That fault forges an answer such as 503 to a request. It cannot do so inside TLS or another
 //! protocol. So if a test lists the fault but has no plain HTTP/1 connection, its verdict is
-//! unknown. A test that has the fault only by default is not expected to use HTTP.
+//! unknown. A test that has the fault only by default is not expected to use HTTP, but its
+//! pass names each dependency that was out of reach.
 
 use super::rules::{Campaign, Reason};
 use super::{Fact, Totals};
@@ -74,17 +75,17 @@ impl Campaign<'_> {
         )))
     }
 
-    /// Names the connections that the fault cannot reach, if the test lists it.
-    pub(crate) fn unanswerable_links(&self) -> Vec<String> {
-        if !lists_error_reply(self.kinds) {
-            return Vec::new();
-        }
+    /// Names the connections that should get errors with the test's `faults`, but cannot.
+    pub(crate) fn unanswerable_links(&self, faults: Faults) -> Vec<String> {
+        let has_default = !faults.only(DEPENDENCY_ERRORS).is_empty();
+        let is_wanted =
+            |link: &&HttpLink| lists_error_reply(faults) || has_default && link.is_to_dependency();
 
         let describe = |link: &HttpLink| {
             let obstacle = link.obstacle.as_ref()?;
             let ends = link.ends();
             Some(format!("connections {ends} get no error_reply, because they use {obstacle}"))
         };
-        http_links(self.totals).filter_map(describe).collect()
+        http_links(self.totals).filter(is_wanted).filter_map(describe).collect()
     }
 }

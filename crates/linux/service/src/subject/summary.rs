@@ -78,7 +78,7 @@ impl Trials<'_> {
 
         let mut gaps = service.gaps.clone();
         gaps.extend(campaign.undelivered());
-        gaps.extend(campaign.unanswerable_links());
+        gaps.extend(campaign.unanswerable_links(service.faults));
 
         // A program's own code takes most of its time, so optimizing the harness would not help.
         let runs_closures = !service.runs_programs && !service.options.client_kind.is_system();
