@@ -168,10 +168,10 @@ impl Fact {
             | Assumed(_) | Unsimulated(..) | Fallback(_) | SerialMask(_) | Masked(_)
             | Static { role: StaticRole::Separate, .. } | Digests { are_compared: true }
             // These advise on the test, and judge no result.
-            | Warning(_) | Note(_) | Suspect(_) | Unreachable(_) | StrayWrite(_)
+            | Warning(_) | Note(_) | Suspect(_) | Unreachable(_)
             // These say what the case has covered.
             | Serial(_) | NoSerialMask | Swept(_) | Required(_) | Duplicated(_) | Effect | Drawn(_)
-            | Hit(_) | Available | ScriptedFault | Buggify(_) | IoError | DiskWrite | Traffic
+            | Hit(_) | Available | ScriptedFault | Buggify(_) | IoError | Traffic
             | Program | Closure | Canceled | LateReading | Preempted | LongPreemption | Stepped
             | SingleStepped | Breakpoints { .. } | Planned | BreakpointsRanOut | OpaqueCode
             | Scene(_) | Sent { .. } | Failover(_) | Replaced | Removed | CalmRuns { .. }

@@ -15,7 +15,8 @@ use super::doubts::Refusal;
 use super::error_replies::HttpLink;
 use super::statics::StaticRole;
 use super::uncounted::UncountedOutput;
-use serde::{Deserialize, Serialize};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeSet;
 use world::FaultKind;
 
@@ -99,10 +100,6 @@ pub enum Fact {
     IoError,
     /// This system call failed with `ENOSYS`.
     Fallback(String),
-    /// A node wrote to its disk. Only stored results of shards have this.
-    DiskWrite,
-    /// A node changed this path outside its disk. Only stored results of shards have this.
-    StrayWrite(String),
     /// A node used this shared file after a fault that could have damaged it, but spared it.
     UnreachedFile(String),
     /// The case has failed after a power loss has damaged this file in `/tmp`, which others read.
@@ -339,7 +336,6 @@ impl Fact {
             | Required(text)
             | Buggify(text)
             | Fallback(text)
-            | StrayWrite(text)
             | UnreachedFile(text)
             | DamagedNote(text)
             | Unreachable(text)
@@ -374,7 +370,6 @@ impl Fact {
             | ScriptedFault
             | Unanswered
             | IoError
-            | DiskWrite
             | Traffic
             | Program
             | Closure
@@ -416,6 +411,28 @@ impl Fact {
     }
 }
 
+/// Reads a case's facts, without those of earlier releases that no rule needs any more.
+pub(super) fn load<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeSet<Fact>, D::Error> {
+    #[derive(Deserialize)]
+    enum Retired {
+        DiskWrite,
+        StrayWrite(IgnoredAny),
+    }
+
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Stored {
+        Current(Fact),
+        Retired(Retired),
+    }
+
+    let current = |stored| match stored {
+        Stored::Current(fact) => Some(fact),
+        Stored::Retired(Retired::DiskWrite | Retired::StrayWrite(_)) => None,
+    };
+    Ok(Vec::<Stored>::deserialize(from)?.into_iter().filter_map(current).collect())
+}
+
 /// Returns the lines to add to the message of a run that has failed with these facts.
 pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
     let line = |fact: &Fact| match fact {
@@ -423,4 +440,13 @@ pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
         _ => String::new(),
     };
     facts.iter().map(line).collect()
+}
+
+#[test]
+fn retired_facts_are_dropped_and_unknown_ones_refused() {
+    let read = |text| load(&mut serde_json::Deserializer::from_str(text)).ok();
+
+    let stored = r#"["DiskWrite", {"StrayWrite": "/tmp/log"}, {"Hit": "crash"}]"#;
+    assert_eq!(read(stored), Some([Fact::Hit(FaultKind::Crash)].into()));
+    assert_eq!(read(r#"["Novel"]"#), None);
 }

@@ -38,6 +38,7 @@ use world::{FaultKind, Seed};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Evidence {
+    #[serde(deserialize_with = "facts::load")]
     pub(crate) facts: BTreeSet<Fact>,
     /// For each kind of operation, the number of attempts and of successes.
     pub(crate) operations: BTreeMap<String, (u32, u32)>,

@@ -30,12 +30,11 @@ fn key_of(fields: &Value) -> Option<String> {
     key.map(|key| one_line(&key.to_string()))
 }
 
-/// Hashes the error of an operation, so that it can be compared with that of a control.
-fn fingerprint(fields: &Value) -> u64 {
-    let key = json::word(&fields["key"]);
-    service::driver::fingerprint(&json::word(&fields["error"]), |word| {
-        // Three digits may be a status like 503.
-        word != key && (word.len() == 3 || !word.contains(char::is_numeric))
+/// Hashes an error without the words that vary: the operation's own `argument`, and those with
+/// digits. One of three characters is kept, because it may be a status like 503.
+pub(super) fn fingerprint(error: &str, argument: &str) -> u64 {
+    service::driver::fingerprint(error, |word| {
+        word != argument && (word.len() == 3 || !word.contains(char::is_numeric))
     })
 }
 
@@ -158,6 +157,7 @@ impl Run<'_> {
         // whole check, so it is asked only after the workload.
         let asks_checker = is_conditional && (is_final || recovery.is_added());
         let must_refuse = || asks_checker && self.must_refuse(&function, invocation);
+        let error = || fingerprint(&json::word(&end["error"]), &json::word(&end["key"]));
 
         let response = match (end["type"].as_str(), end["refused"].as_bool()) {
             (Some("ok"), _) => Response::Answered,
@@ -168,8 +168,8 @@ impl Run<'_> {
             _ if machine.is_none() || end.is_null() => Response::Silent,
             // A plain failure may be a correct refusal or an outage.
             (Some("fail"), None) if must_refuse() => Response::Answered,
-            (Some("fail"), None) => Response::Fail(fingerprint(end)),
-            _ => Response::Error(fingerprint(end)),
+            (Some("fail"), None) => Response::Fail(error()),
+            _ => Response::Error(error()),
         };
 
         // A final read may fail just because its key was never written. The judge therefore needs
@@ -218,4 +218,12 @@ impl Run<'_> {
                 && key_of(&entry.fields).as_deref() == key
         })
     }
+}
+
+#[test]
+fn errors_are_compared_by_their_words_and_statuses() {
+    let full = fingerprint("503 no room for 7", "7");
+    assert_eq!(full, fingerprint("503 no room for 123", "123"));
+    assert_ne!(full, fingerprint("507 no room for 7", "7"));
+    assert_ne!(full, fingerprint("503 no leader", "7"));
 }

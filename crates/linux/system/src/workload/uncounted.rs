@@ -7,6 +7,7 @@
 //! A *sample* is the output of the same command before the faults.
 
 use super::Run;
+use super::recovery::fingerprint;
 use service::driver::{Fact, UncountedOutput};
 use std::collections::BTreeMap;
 
@@ -54,7 +55,7 @@ impl Run<'_> {
         *tally.calm_runs.entry(command).or_default() += u32::from(is_calm);
 
         let Some(Uncounted { text, cause }) = why else { return };
-        let group = group_of(command, value, text);
+        let group = fingerprint(&format!("{text} {command}"), &value.to_string()) as u32;
         let output = tally.outputs.entry(group).or_insert_with(|| UncountedOutput {
             command: command.to_owned(),
             group,
@@ -79,25 +80,4 @@ impl Run<'_> {
             evidence.add_fact(Fact::CalmRuns { command: command.to_owned(), runs });
         }
     }
-}
-
-/// Hashes a command's name and output, so that similar outputs are reported together. Words with
-/// digits are ignored, because they vary. One of three characters is kept, because it may be a
-/// status like 503, unless it is the command's own value.
-fn group_of(command: &str, value: u32, text: &str) -> u32 {
-    let value = value.to_string();
-    let is_status = |word: &str| word.len() == 3 && word != value;
-
-    let words = text.split(|letter: char| !letter.is_alphanumeric());
-    let words = words.filter(|word| is_status(word) || !word.contains(char::is_numeric));
-    let bytes = words.chain([command]).flat_map(str::bytes);
-    bytes.fold(0, |hash, byte| node::mix(hash, byte.into())) as u32
-}
-
-#[test]
-fn outputs_are_grouped_by_their_words_and_statuses() {
-    let group = |value, text| group_of("add", value, text);
-    assert_eq!(group(7, "503 no room for 7"), group(123, "503 no room for 123"));
-    assert_ne!(group(7, "503 no room for 7"), group(7, "507 no room for 7"));
-    assert_ne!(group(7, "503 no room for 7"), group(7, "503 no leader"));
 }

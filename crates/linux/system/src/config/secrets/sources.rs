@@ -44,7 +44,7 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
 
     found.extend(in_strings(&system.text));
     for service in system.composed.builds.definitions() {
-        let texts = strings::all_in_json(service);
+        let texts = strings::all(service);
         found.extend(texts.iter().flat_map(|text| strings::named_secrets(text)));
     }
 
@@ -69,8 +69,7 @@ pub(crate) fn search(system: &System) -> Vec<(String, String)> {
 
 /// Returns the secrets in the strings of a `tribunal.toml`.
 fn in_strings(text: &str) -> Vec<(String, String)> {
-    let document = text.parse::<toml::Table>().unwrap_or_default();
-    let texts = strings::all(&document.into());
+    let texts = strings::all(&toml::from_str(text).unwrap_or_default());
 
     // A name says more than `$TOKEN`, and the first name of a value counts.
     let named = texts.iter().flat_map(|text| strings::named_secrets(text));

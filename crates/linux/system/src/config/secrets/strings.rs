@@ -11,8 +11,8 @@
 //! | `curl -u app:abc123`, and those of [`connections`] | `$PASSWORD` |
 
 use super::{connections, is_setting, is_token};
+use serde_json::Value;
 use std::path::Path;
-use toml::Value;
 use wire::names::{is_credential, is_http_credential, suggests_secret};
 
 /// The words that precede a credential in the header `Authorization`.
@@ -25,24 +25,10 @@ const VALUE_ENDS: &str = "\"'`$\\#;|<>()&,{}";
 pub(super) fn all(document: &Value) -> Vec<String> {
     match document {
         Value::String(text) => vec![text.clone()],
-        Value::Table(table) => table.values().flat_map(all).collect(),
+        Value::Object(fields) => fields.values().flat_map(all).collect(),
         Value::Array(items) => {
             let words = Vec::from_iter(items.iter().filter_map(Value::as_str));
             items.iter().flat_map(all).chain([words.join(" ")]).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-/// Like [`all`], for the definition of a Compose service.
-pub(super) fn all_in_json(document: &serde_json::Value) -> Vec<String> {
-    use serde_json::Value;
-    match document {
-        Value::String(text) => vec![text.clone()],
-        Value::Object(fields) => fields.values().flat_map(all_in_json).collect(),
-        Value::Array(items) => {
-            let words = Vec::from_iter(items.iter().filter_map(Value::as_str));
-            items.iter().flat_map(all_in_json).chain([words.join(" ")]).collect()
         }
         _ => Vec::new(),
     }
