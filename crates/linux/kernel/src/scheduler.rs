@@ -10,12 +10,14 @@
 
 mod preemption;
 mod sites;
+mod status;
 mod stretches;
 
 pub(crate) use preemption::{AFTER, BEFORE, Preempted, Target};
 pub(crate) use sites::Pause;
 #[cfg(target_arch = "x86_64")]
 pub(crate) use sites::SPIN_PAUSES;
+pub(crate) use status::Status;
 
 use crate::breakpoints::Trail;
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};
@@ -97,16 +99,6 @@ pub(crate) enum FutexKey {
     File(Ino, u64),
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Status {
-    /// Running, or in the ready queue.
-    Runnable,
-    Blocked,
-    Ended,
-    /// Its process has ended.
-    Killed,
-}
-
 /// A simulated thread, of a closure or a program.
 pub(crate) struct Thread {
     pub(crate) machine: Id,
@@ -114,6 +106,7 @@ pub(crate) struct Thread {
     pub(crate) ordinal: u32,
     /// The id that the C library has for a closure's thread.
     pub(crate) host_id: Pid,
+    /// Only `Scheduler::transition` changes this.
     pub(crate) status: Status,
     /// Whether a signal has stopped its process. It stays in the ready queue, but does not run.
     pub(crate) is_stopped: bool,
@@ -178,7 +171,7 @@ impl Thread {
             machine,
             ordinal,
             host_id: 0,
-            status: Status::Runnable,
+            status: Status::New,
             is_stopped: false,
             attributes: Attributes::default(),
             name: None,
@@ -214,6 +207,9 @@ pub(crate) struct Scheduler {
     pub(crate) last_work: u64,
     pub(crate) threads: Vec<Thread>,
     ready: VecDeque<ThreadId>,
+    running: Option<ThreadId>,
+    /// The time at which a thread was last chosen to run.
+    last_switch: u64,
     /// The waiting threads, in the order in which they blocked.
     pub(crate) waiters: Vec<(Channel, ThreadId)>,
     /// The last thread that the current system call has created or woken.
@@ -232,46 +228,40 @@ impl Kernel {
         self.machines[machine.0].threads += 1;
         let id = self.scheduler.threads.len();
         self.scheduler.threads.push(Thread::new(machine, ordinal));
-        self.scheduler.ready.push_back(id);
+        self.scheduler.transition(id, &[Status::New], Status::Ready);
         self.scheduler.last_readied = Some(id);
         id
     }
 
     pub(crate) fn end_thread(&mut self, thread: ThreadId) {
-        self.scheduler.threads[thread].status = Status::Ended;
-        self.scheduler.ready.retain(|ready| *ready != thread);
+        self.scheduler.transition(thread, &[Status::Running], Status::Ended);
         self.wake_all(Channel::Thread(thread));
     }
 
     /// Stops all threads of a machine for good.
     pub(crate) fn kill_threads(&mut self, machine: Id) {
-        let Scheduler { threads, ready, waiters, .. } = &mut self.scheduler;
-        ready.retain(|thread| threads[*thread].machine != machine);
-        waiters.retain(|(_, waiter)| threads[*waiter].machine != machine);
-
-        for id in 0..threads.len() {
-            let thread = &mut self.scheduler.threads[id];
-            if thread.machine == machine && thread.status != Status::Ended {
-                thread.status = Status::Killed;
-                if let Some(timer) = thread.timer.take() {
-                    self.cancel_timer(timer);
-                }
+        for id in 0..self.scheduler.threads.len() {
+            if self.scheduler.threads[id].machine == machine {
+                self.kill_thread(id);
             }
         }
+        debug_assert!(self.scheduler.is_consistent());
     }
 
-    /// Stops one thread for good.
+    /// Stops one thread for good, unless it has ended.
     pub(crate) fn kill_thread(&mut self, id: ThreadId) {
-        self.cancel_wait(id);
-        self.scheduler.ready.retain(|ready| *ready != id);
-        self.scheduler.threads[id].status = Status::Killed;
+        if self.scheduler.threads[id].status.is_alive() {
+            let alive = [Status::Ready, Status::Running, Status::Blocked];
+            self.scheduler.transition(id, &alive, Status::Killed);
+            self.cancel_deadline(id);
+        }
     }
 
     /// Blocks a thread until one of the channels is woken, or until the deadline.
     pub(crate) fn block(&mut self, id: ThreadId, channels: &[Channel], deadline: Option<u64>) {
+        self.scheduler.transition(id, &[Status::Running, Status::New], Status::Blocked);
         let timer = deadline.map(|at| self.set_timer(at, Event::Timeout(id)));
         let thread = &mut self.scheduler.threads[id];
-        thread.status = Status::Blocked;
         thread.timer = timer;
         thread.timed_out = false;
         thread.slice = 0;
@@ -283,7 +273,7 @@ impl Kernel {
     /// Moves a running thread to the back of the ready queue.
     pub(crate) fn yield_thread(&mut self, id: ThreadId) {
         self.scheduler.threads[id].slice = 0;
-        self.scheduler.ready.push_back(id);
+        self.scheduler.transition(id, &[Status::Running], Status::Ready);
     }
 
     /// Wakes at most `limit` threads, the longest waiting first, and returns their number.
@@ -324,15 +314,18 @@ impl Kernel {
     }
 
     pub(crate) fn unblock(&mut self, id: ThreadId) {
-        self.cancel_wait(id);
-        self.scheduler.ready.push_back(id);
+        self.scheduler.transition(id, &[Status::Blocked], Status::Ready);
+        self.cancel_deadline(id);
         self.scheduler.last_readied = Some(id);
     }
 
-    /// Ends a thread's wait, without putting it in the ready queue.
+    /// Lets a thread that has just blocked run on.
     pub(crate) fn cancel_wait(&mut self, id: ThreadId) {
-        self.scheduler.waiters.retain(|(_, waiter)| *waiter != id);
-        self.scheduler.threads[id].status = Status::Runnable;
+        self.scheduler.transition(id, &[Status::Blocked], Status::Running);
+        self.cancel_deadline(id);
+    }
+
+    fn cancel_deadline(&mut self, id: ThreadId) {
         if let Some(timer) = self.scheduler.threads[id].timer.take() {
             self.cancel_timer(timer);
         }
@@ -340,11 +333,16 @@ impl Kernel {
 
     /// Lets time pass until a thread can run, and returns it. `None` means that none ever will.
     pub(crate) fn next_thread(&mut self) -> Option<ThreadId> {
+        assert_eq!(self.scheduler.running, None, "a thread has neither blocked nor yielded");
+        assert!(self.now >= self.scheduler.last_switch, "the time has gone backwards");
+
         loop {
             self.fire_timers();
-            if let Some(position) = self.first_runnable() {
+            if let Some(id) = self.first_runnable() {
+                self.scheduler.transition(id, &[Status::Ready], Status::Running);
                 self.scheduler.last_readied = None;
-                return self.scheduler.ready.remove(position);
+                self.scheduler.last_switch = self.now;
+                return Some(id);
             }
 
             if self.scheduler.deadlock == DeadlockWatch::Watching && self.next_timer().is_none() {
@@ -365,9 +363,10 @@ impl Kernel {
         }
     }
 
-    /// Returns the position in the ready queue of the first thread that can run.
-    fn first_runnable(&self) -> Option<usize> {
-        self.scheduler.ready.iter().map(|id| &self.scheduler.threads[*id]).position(|thread| {
+    /// Returns the first thread in the ready queue that can run.
+    fn first_runnable(&self) -> Option<ThreadId> {
+        self.scheduler.ready.iter().copied().find(|id| {
+            let thread = &self.scheduler.threads[*id];
             thread.interrupted || !self.machines[thread.machine.0].paused && !thread.is_stopped
         })
     }
@@ -445,7 +444,7 @@ impl Kernel {
                 match thread.status {
                     Status::Ended | Status::Killed => continue,
                     Status::Blocked => self.unblock(id),
-                    Status::Runnable => {}
+                    Status::New | Status::Ready | Status::Running => {}
                 }
                 settled = false;
             }
@@ -476,10 +475,7 @@ impl Kernel {
     pub(crate) fn threads_on(&self, here: Id) -> impl Iterator<Item = ThreadId> {
         let threads = self.scheduler.threads.iter().enumerate();
         threads
-            .filter(move |(_, thread)| {
-                thread.machine == here
-                    && matches!(thread.status, Status::Runnable | Status::Blocked)
-            })
+            .filter(move |(_, thread)| thread.machine == here && thread.status.is_alive())
             .map(|(id, _)| id)
             .filter(|id| !self.programs.workers.busy.contains_key(id))
     }

@@ -19,7 +19,6 @@ use crate::id::{Ino, ThreadId};
 use crate::os::areas::available_memory;
 use crate::os::child::{Frozen, MemoryUse};
 use crate::os::raw;
-use crate::scheduler::Status;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -238,7 +237,7 @@ impl Paused {
 
         let threads = simulation.kernel.scheduler.threads.iter().zip(&simulation.threads);
         for (index, (thread, real)) in threads.enumerate() {
-            let is_alive = matches!(thread.status, Status::Runnable | Status::Blocked);
+            let is_alive = thread.status.is_alive();
             // A thread records its id only in its first turn, and a program's thread has none.
             let id = if real.id == 0 { thread.host_id } else { real.id };
             // A thread that is exiting picks its successor first, and can make an offer then.

@@ -171,7 +171,7 @@ fn describe(which: Threads) -> Vec<ThreadDescription> {
             Threads::Others => is_running,
             Threads::All => false,
         };
-        if matches!(thread.status, Status::Ended | Status::Killed) || real.id == 0 || is_left_out {
+        if !thread.status.is_alive() || real.id == 0 || is_left_out {
             continue;
         }
 

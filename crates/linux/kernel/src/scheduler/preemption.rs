@@ -223,7 +223,7 @@ impl Kernel {
     pub(super) fn has_rival(&self, id: ThreadId, spares_first: bool, delay: Duration) -> bool {
         let end = self.now.saturating_add(nanos(delay));
         self.rivals(id, spares_first).any(|rival| {
-            rival.status == Status::Runnable || rival.timer.is_some_and(|timer| timer.at <= end)
+            rival.status == Status::Ready || rival.timer.is_some_and(|timer| timer.at <= end)
         })
     }
 

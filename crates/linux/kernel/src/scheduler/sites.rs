@@ -182,7 +182,7 @@ impl Kernel {
             None => {}
         }
 
-        let ready = self.rivals(id, spares_first).filter(|rival| rival.status == Status::Runnable);
+        let ready = self.rivals(id, spares_first).filter(|rival| rival.status == Status::Ready);
         let ready = ready.filter(|rival| !rival.is_stopped).map(|rival| rival.ordinal);
         let priorities = &self.machines[machine.0].watched.priorities;
         let successor = Some(priorities.outranking(picker, ordinal, ready)?);
