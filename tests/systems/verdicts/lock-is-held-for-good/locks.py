@@ -9,7 +9,7 @@ open("started", "w").close()
 listener = socket.create_server(("", 7000))
 while True:
     with listener.accept()[0] as connection:
-        request = connection.recv(64).strip()
+        request = connection.makefile("rb").readline().strip()
         if request:
             connection.sendall(b"held\n" if is_held and request == b"acquire" else b"ok\n")
             is_held = request == b"acquire"

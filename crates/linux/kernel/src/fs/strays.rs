@@ -369,8 +369,8 @@ impl FileSystem {
         }
     }
 
-    /// Removes what a machine has created in `/run`. The directories of the host and of a setup
-    /// stay, because they stand for those that each boot makes.
+    /// Removes what a machine has created in `/run`. The host's directories stay, such as
+    /// `/run/postgresql`, because each boot makes them.
     fn remove_volatile(&mut self, machine: Id) {
         let mut inodes = self.strays_of(machine);
         inodes.retain(|inode| self.purpose(machine, *inode) == Purpose::Volatile);

@@ -4,7 +4,7 @@
 //! first runs without a case, and so without generated faults, until it starts its clients. That
 //! run also prepares the machines' disks.
 
-use super::findings::{statics, strays};
+use super::findings::statics;
 use super::images;
 use super::machines::setup;
 use super::run::play;
@@ -140,7 +140,6 @@ fn conclude(state: &mut State, verdict: &mut Verdict) {
     if verdict.is_violated() && !state.input.options.may_be_solo() {
         statics::check(&state.input.options, &mut state.findings, verdict);
     }
-    strays::check_first_run(state);
     state.catch_up();
     state.add_assumptions();
     state.add_fallbacks();

@@ -2,7 +2,6 @@
 
 use crate::evidence::Fact;
 use crate::evidence::strays::doubt_failure;
-use crate::execution::state::State;
 use crate::execution::state::findings::Findings;
 use checkers::Verdict;
 use kernel::{StrayDoubts, control};
@@ -19,15 +18,5 @@ pub(in crate::execution) fn check_strays(findings: &mut Findings, verdict: &mut 
         for note in &damaged_notes {
             findings.add(Fact::DamagedNote(note.display().to_string()));
         }
-    }
-}
-
-/// Like [`check_strays`], for the failures of the first run, in which a script can cut the power.
-pub(in crate::execution) fn check_first_run(state: &mut State) {
-    let damaged_notes = control::stray_doubts().damaged_notes;
-    if let Some((note, failure)) = damaged_notes.first().zip(state.driven.failures.first()) {
-        let verdict = doubt_failure(note, &failure.signature());
-        state.driven.failures.clear();
-        state.found(verdict);
     }
 }

@@ -156,8 +156,12 @@ impl Binding {
         self.told.excused.insert(excused).clone()
     }
 
-    /// Returns [`Attempt::spared_notes`].
+    /// Returns [`Attempt::spared_notes`]. The first run cannot be repeated without the damage to a
+    /// note, so it spares them all. The cases run the same script.
     pub(in crate::execution) fn spared_notes(&mut self) -> Vec<PathBuf> {
+        if self.order.is_none() {
+            return vec!["/tmp".into()];
+        }
         let notes = self.attempt().spared_notes;
         self.told.spared_notes.insert(notes).clone()
     }
