@@ -141,3 +141,12 @@ pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
         None => Some(case),
     }
 }
+
+/// Returns the request for a case from [`case_as_run`], which has the scheduler's decisions.
+pub(super) fn request_for(request: &Request, case: &ServiceCase) -> Request {
+    let course = match request.course {
+        Course::Scheduled(..) => Course::Planned,
+        course => course,
+    };
+    Request { case: case.clone(), course, ..request.clone() }
+}

@@ -9,6 +9,7 @@ pub(crate) mod inputs;
 mod late_clients;
 mod liveness;
 mod losses;
+mod notes;
 mod prepare;
 mod processes;
 mod purposes;

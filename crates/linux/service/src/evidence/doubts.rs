@@ -100,6 +100,16 @@ impl Fact {
                      faults has had. {OK_ADVICE}"
                 ),
             ),
+            LastingRefusal(function) => (
+                function.as_str(),
+                By(CalmLastingRefusal(function.clone())),
+                format!(
+                    "{function:?} is only refused after the faults, even {:?} later and without \
+                     a rival, but succeeds without them. Look for something that a fault leaks, \
+                     such as a lock",
+                    recovery::LIMIT
+                ),
+            ),
             UnclearFailure(function) => (
                 function.as_str(),
                 ByOtherCases,
@@ -116,6 +126,11 @@ impl Fact {
                     "a server may be stuck: {op} goes unanswered even without faults, and no \
                      other operation was seen to end its wait"
                 ),
+            ),
+            MayNeedLost(shape) => (
+                recovery::NAME,
+                ByOtherCases,
+                format!("{shape} works on no server once a machine is lost or has left"),
             ),
             MayRefuse => (
                 recovery::NAME,
@@ -145,6 +160,7 @@ impl Fact {
 
             // These have checked nothing, or have no verdict. `rules` counts such cases.
             Unchecked(_) | Ignored | Matched { .. } | Skipped | Undecided | UnaskedRecovery
+            | DamagedNote(_)
             // The outcome of these operations counts as unknown, which the checker judges. What
             // they leave behind is read after the heal, where a read must get an answer.
             | Uncounted(_) | UnfamiliarReply { .. } | FailedRequest { .. }
@@ -153,19 +169,22 @@ impl Fact {
             | Assumed(_) | Unsimulated(..) | Fallback(_) | SerialMask(_) | Masked(_)
             | Static { role: StaticRole::Separate, .. } | Digests { are_compared: true }
             // These advise on the test, and judge no result.
-            | Warning(_) | Note(_) | Suspect(_) | Unreachable(_) | StrayWrite(_)
+            | Warning(_) | Note(_) | Suspect(_) | Unreachable(_)
             // These say what the case has covered.
             | Serial(_) | NoSerialMask | Swept(_) | Required(_) | Duplicated(_) | Effect | Drawn(_)
-            | Hit(_) | Available | ScriptedFault | Buggify(_) | IoError | DiskWrite | Traffic
+            | Hit(_) | Available | ScriptedFault | Buggify(_) | IoError | Traffic
             | Program | Closure | Canceled | LateReading | Preempted | LongPreemption | Stepped
             | SingleStepped | Breakpoints { .. } | Planned | BreakpointsRanOut | OpaqueCode
             | Scene(_) | Sent { .. } | Failover(_) | Replaced | Removed | CalmRuns { .. }
             | CalmRefusal(_) | Replicates(_) | Varied { .. } | Variation(_) | Invariant { .. }
-            | Http(_) => return None,
+            | CalmLastingRefusal(_) | Http(_) => return None,
         };
         Some(Doubt { name: name.to_owned(), text, settlement })
     }
 }
+
+/// The most doubts that a report describes. Each of a thousand shared files may be one.
+const MAX_REASONS: usize = 5;
 
 const OK_ADVICE: &str = "If a healthy service may answer so, return that as an `Ok` value";
 
@@ -194,6 +213,11 @@ impl Campaign<'_> {
             }
             let text = self.describe(&doubt, count);
             reasons.extend(self.unless_intended(&doubt.name, count.seed, text));
+        }
+
+        if reasons.len() > MAX_REASONS {
+            let others = plural(reasons.split_off(MAX_REASONS).len(), "further observation");
+            reasons.push(Reason::from(format!("{others} could not be judged either")));
         }
         reasons
     }

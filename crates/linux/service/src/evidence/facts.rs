@@ -15,7 +15,8 @@ use super::doubts::Refusal;
 use super::error_replies::HttpLink;
 use super::statics::StaticRole;
 use super::uncounted::UncountedOutput;
-use serde::{Deserialize, Serialize};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeSet;
 use world::FaultKind;
 
@@ -50,6 +51,10 @@ pub enum Fact {
     UnexplainedError(Refusal),
     /// An operation has failed so without any fault.
     CalmRefusal(Refusal),
+    /// After the heal, this function has only been refused, although it succeeds in the controls.
+    LastingRefusal(String),
+    /// This function has only been refused in a whole round of a control.
+    CalmLastingRefusal(String),
     /// The client has not made an operation of a probe.
     SkippedProbe,
     /// Something may be wrong that no check has judged: see [`Fact::doubtful`].
@@ -95,12 +100,10 @@ pub enum Fact {
     IoError,
     /// This system call failed with `ENOSYS`.
     Fallback(String),
-    /// A node wrote to its disk. Only stored results of shards have this.
-    DiskWrite,
-    /// A node changed this path outside its disk. Only stored results of shards have this.
-    StrayWrite(String),
     /// A node used this shared file after a fault that could have damaged it, but spared it.
     UnreachedFile(String),
+    /// The case has failed after a power loss has damaged this file in `/tmp`, which others read.
+    DamagedNote(String),
     /// One machine sent data to another.
     Traffic,
     /// A machine refused a connection, as this text says, because it listens on another address.
@@ -219,6 +222,8 @@ pub enum Fact {
     },
     /// A server may be stuck, but this operation also waits without faults, for an unknown reason.
     MayWait(String),
+    /// Operations of this shape work on no server, and may need a machine that is lost or has left.
+    MayNeedLost(String),
     /// The service ends with only errors, but each operation also gets some without faults.
     MayRefuse,
     /// The case has had this variation.
@@ -331,11 +336,13 @@ impl Fact {
             | Required(text)
             | Buggify(text)
             | Fallback(text)
-            | StrayWrite(text)
             | UnreachedFile(text)
+            | DamagedNote(text)
             | Unreachable(text)
             | KeepsExiting(text)
             | UnclearFailure(text)
+            | LastingRefusal(text)
+            | CalmLastingRefusal(text)
             | Duplicated(text)
             | Note(text)
             | Serial(text)
@@ -348,6 +355,7 @@ impl Fact {
             | Invariant { name: text, .. }
             | Uncounted(UncountedOutput { example: text, .. })
             | MayWait(text)
+            | MayNeedLost(text)
             | Doubtful { text, .. }
             | UnexplainedRefusal(Refusal { function: text, .. })
             | UnexplainedError(Refusal { function: text, .. })
@@ -362,7 +370,6 @@ impl Fact {
             | ScriptedFault
             | Unanswered
             | IoError
-            | DiskWrite
             | Traffic
             | Program
             | Closure
@@ -404,6 +411,28 @@ impl Fact {
     }
 }
 
+/// Reads a case's facts, without those of earlier releases that no rule needs any more.
+pub(super) fn load<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeSet<Fact>, D::Error> {
+    #[derive(Deserialize)]
+    enum Retired {
+        DiskWrite,
+        StrayWrite(IgnoredAny),
+    }
+
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Stored {
+        Current(Fact),
+        Retired(Retired),
+    }
+
+    let current = |stored| match stored {
+        Stored::Current(fact) => Some(fact),
+        Stored::Retired(Retired::DiskWrite | Retired::StrayWrite(_)) => None,
+    };
+    Ok(Vec::<Stored>::deserialize(from)?.into_iter().filter_map(current).collect())
+}
+
 /// Returns the lines to add to the message of a run that has failed with these facts.
 pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
     let line = |fact: &Fact| match fact {
@@ -411,4 +440,13 @@ pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
         _ => String::new(),
     };
     facts.iter().map(line).collect()
+}
+
+#[test]
+fn retired_facts_are_dropped_and_unknown_ones_refused() {
+    let read = |text| load(&mut serde_json::Deserializer::from_str(text)).ok();
+
+    let stored = r#"["DiskWrite", {"StrayWrite": "/tmp/log"}, {"Hit": "crash"}]"#;
+    assert_eq!(read(stored), Some([Fact::Hit(FaultKind::Crash)].into()));
+    assert_eq!(read(r#"["Novel"]"#), None);
 }

@@ -30,12 +30,11 @@ fn key_of(fields: &Value) -> Option<String> {
     key.map(|key| one_line(&key.to_string()))
 }
 
-/// Hashes the error of an operation, so that it can be compared with that of a control.
-fn fingerprint(fields: &Value) -> u64 {
-    let key = json::word(&fields["key"]);
-    service::driver::fingerprint(&json::word(&fields["error"]), |word| {
-        // Three digits may be a status like 503.
-        word != key && (word.len() == 3 || !word.contains(char::is_numeric))
+/// Hashes an error without the words that vary: the operation's own `argument`, and those with
+/// digits. One of three characters is kept, because it may be a status like 503.
+pub(super) fn fingerprint(error: &str, argument: &str) -> u64 {
+    service::driver::fingerprint(error, |word| {
+        word != argument && (word.len() == 3 || !word.contains(char::is_numeric))
     })
 }
 
@@ -154,24 +153,23 @@ impl Run<'_> {
         let is_conditional = is_conditional && !is_command;
         let machine = recovery.replier(role, start);
 
+        // The checker can sometimes tell that a refusal is the only correct result. That costs a
+        // whole check, so it is asked only after the workload.
+        let asks_checker = is_conditional && (is_final || recovery.is_added());
+        let must_refuse = || asks_checker && self.must_refuse(&function, invocation);
+        let error = || fingerprint(&json::word(&end["error"]), &json::word(&end["key"]));
+
         let response = match (end["type"].as_str(), end["refused"].as_bool()) {
-            // A success shows a working system, and so does a failure with `"refused": true`.
-            (Some("ok"), _) | (_, Some(true)) => Response::Answered,
+            (Some("ok"), _) => Response::Answered,
+            (_, Some(true)) if must_refuse() => Response::Answered,
+            (_, Some(true)) => Response::Refused,
             _ if is_command => Response::ANY_ERROR,
             // No machine has replied, as after a timeout, or the client has reported no result.
             _ if machine.is_none() || end.is_null() => Response::Silent,
-            // A plain failure may be a correct refusal or an outage. The checker can sometimes
-            // distinguish them, but that costs a whole check, so it is asked only after the
-            // workload.
-            (Some("fail"), None) => {
-                let asks_checker = is_conditional && (is_final || recovery.is_added());
-                if asks_checker && self.must_refuse(&function, invocation) {
-                    Response::Answered
-                } else {
-                    Response::Fail(fingerprint(end))
-                }
-            }
-            _ => Response::Error(fingerprint(end)),
+            // A plain failure may be a correct refusal or an outage.
+            (Some("fail"), None) if must_refuse() => Response::Answered,
+            (Some("fail"), None) => Response::Fail(error()),
+            _ => Response::Error(error()),
         };
 
         // A final read may fail just because its key was never written. The judge therefore needs
@@ -180,7 +178,7 @@ impl Run<'_> {
         let key = if is_own_final { key_of(invocation) } else { None };
         let is_touched = is_own_final
             && !is_conditional
-            && response != Response::Answered
+            && response < Response::Refused
             && self.has_client_success(key.as_deref());
 
         let failure = match json::word(&end["error"]) {
@@ -220,4 +218,12 @@ impl Run<'_> {
                 && key_of(&entry.fields).as_deref() == key
         })
     }
+}
+
+#[test]
+fn errors_are_compared_by_their_words_and_statuses() {
+    let full = fingerprint("503 no room for 7", "7");
+    assert_eq!(full, fingerprint("503 no room for 123", "123"));
+    assert_ne!(full, fingerprint("507 no room for 7", "7"));
+    assert_ne!(full, fingerprint("503 no leader", "7"));
 }
