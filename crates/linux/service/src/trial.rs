@@ -368,27 +368,23 @@ impl Trial {
     }
 }
 
-// For Tribunal's other crates.
-#[doc(hidden)]
-impl Trial {
-    /// Runs a test's body, and judges the assertions that its machines report meanwhile.
-    pub async fn watch_assertions(&self, body: impl Future<Output = Verdict>) -> Verdict {
-        self.shared.watch_assertions(body).await
-    }
+/// Runs a test's body, and judges the assertions that its machines report meanwhile.
+pub async fn watch_assertions(trial: &Trial, body: impl Future<Output = Verdict>) -> Verdict {
+    trial.shared.watch_assertions(body).await
+}
 
-    /// Runs a plain test, and passes it the test's only machine. The first run skips the test.
-    pub async fn run_alone(&self, test: impl AsyncFnOnce(Machine) -> Verdict) -> Verdict {
-        self.shared.run_alone(async { test(self.client()).await }).await
-    }
+/// Runs a plain test, and passes it the test's only machine. The first run skips the test.
+pub async fn run_alone(trial: &Trial, test: impl AsyncFnOnce(Machine) -> Verdict) -> Verdict {
+    trial.shared.run_alone(async { test(trial.client()).await }).await
+}
 
-    /// Runs a function as a plain test.
-    pub async fn run_function(
-        &self,
-        name: &str,
-        test: impl FnOnce() -> Verdict + Send + 'static,
-    ) -> Verdict {
-        self.shared.run_alone(self.shared.run_function(name, test)).await
-    }
+/// Runs a function as a plain test.
+pub async fn run_function(
+    trial: &Trial,
+    name: &str,
+    test: impl FnOnce() -> Verdict + Send + 'static,
+) -> Verdict {
+    trial.shared.run_alone(trial.shared.run_function(name, test)).await
 }
 
 /// Restores the test's own types in a history.

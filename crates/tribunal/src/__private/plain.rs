@@ -18,7 +18,8 @@ pub fn run_function<T: Judgement>(
     function: impl FnOnce() -> T + Copy + Send + Sync + 'static,
 ) -> Result<String, String> {
     run_trial(attribute, |trial: Trial| async move {
-        trial.run_function(libtest_name(attribute.name), move || function().verdict()).await
+        let name = libtest_name(attribute.name);
+        service::trial::run_function(&trial, name, move || function().verdict()).await
     })
 }
 

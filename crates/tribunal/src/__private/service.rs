@@ -25,7 +25,8 @@ where
     let erased = |trial: Trial| -> Pin<Box<dyn Future<Output = Verdict> + '_>> {
         let body = &body;
         Box::pin(async move {
-            trial.watch_assertions(async { body(trial.clone()).await.verdict() }).await
+            let verdict = async { body(trial.clone()).await.verdict() };
+            service::trial::watch_assertions(&trial, verdict).await
         })
     };
     let call: fn(&F, Trial) -> Fut = |body, trial| body(trial);

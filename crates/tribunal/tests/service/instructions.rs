@@ -6,6 +6,7 @@
 
 use super::solo::{assert_has, failure as plain_failure};
 use super::{asks, count, counted, failure as trial_failure, named, repeated};
+use crate::plain;
 use std::hint::spin_loop;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
@@ -14,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-use tribunal::__private::{Attribute, plain_options, run_function};
+use tribunal::__private::{Attribute, run_function};
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
@@ -47,8 +48,8 @@ fn give_one_seat() {
 
 /// Runs a function that must hold, although some cases stop it between instructions.
 fn holds_when_stepped(name: &'static str, function: fn()) {
-    let test = Attribute { faults: "", seeds: 100, ..named(name) };
-    let report = run_function(&test, &plain_options(), function).expect("the test passes");
+    let test = Attribute { faults: "", seeds: 100, ..plain(name) };
+    let report = run_function(&test, function).expect("the test passes");
     assert_has(&report, &["HOLDS", " between instructions)", "had breakpoints"]);
 }
 

@@ -85,6 +85,11 @@ fn named(name: &'static str) -> Attribute {
     }
 }
 
+/// Like [`named`], for a function without arguments.
+fn plain(name: &'static str) -> Attribute {
+    Attribute { body: BodyKind::Plain, allow_caught_panics: true, ..named(name) }
+}
+
 /// The directory for these tests' throwaway repros.
 const REPROS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros");
 

@@ -12,8 +12,9 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
+use tribunal::prelude::Verdict;
 use tribunal::service::{Machine, MemberChange, Request};
-use tribunal::{Client, Trial, Verdict};
+use tribunal::{Client, Trial};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {

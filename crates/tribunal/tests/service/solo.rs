@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tribunal::__private::{Attribute, BodyKind, run_function, run_trial, should_panic};
+use tribunal::__private::{Attribute, run_function, run_trial, should_panic};
 use tribunal::Trial;
 use tribunal::service::Judgement;
 
@@ -22,15 +22,7 @@ pub(super) fn failure<T: Judgement + 'static>(
     faults: &'static str,
     function: fn() -> T,
 ) -> String {
-    let body = BodyKind::Plain;
-    let test = Attribute {
-        faults,
-        seeds: 200,
-        shrink: true,
-        body,
-        allow_caught_panics: true,
-        ..named(name)
-    };
+    let test = Attribute { faults, seeds: 200, shrink: true, ..crate::plain(name) };
 
     forget(&test);
     run_function(&test, function).expect_err("the test fails")

@@ -66,7 +66,7 @@ pub(crate) async fn run(trial: &Trial, command: &Command) -> Verdict {
         Ok(output) => verdict::of(&output),
         Err(error) => Verdict::Unknown(error.to_string()),
     };
-    trial.run_alone(test).await
+    service::trial::run_alone(trial, test).await
 }
 
 impl test_runner::Test for Test {

@@ -39,7 +39,7 @@ trial!(a_task_has_its_await_its_callers_and_its_unfinished_future, {multi_thread
     ),
     format!("with an unfinished future at {}", place("has the database"))]);
 
-trial!(the_workers_of_a_runtime_show_their_tasks_too, {multi_thread: true},
+trial!(the_workers_of_a_runtime_show_their_tasks_too, {multi_thread: Some(true)},
     |trial| unchecked(trial, servers::reporter, &["quick", "slow"]),
     [format!("at {}, from {}", place("waits for the database"), place("reports"))]);
 
