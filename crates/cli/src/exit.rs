@@ -5,12 +5,8 @@ use explorer::{ReproError, subject};
 use std::io;
 use std::path::Path;
 
-/// Every property holds, or every verdict was the expected one.
-pub(crate) const HOLDS: u8 = 0;
-/// A property is violated.
-pub(crate) const VIOLATED: u8 = 1;
-/// The result is inconclusive.
-pub(crate) const UNKNOWN: u8 = 2;
+pub(crate) use test_runner::exit::{HOLDS, NONDETERMINISM, UNKNOWN, VIOLATED, of, of_test};
+
 /// The command line is wrong, or an operation type does not round-trip through a case file.
 pub(crate) const USAGE: u8 = 64;
 /// An input file has invalid content.
@@ -19,8 +15,6 @@ pub(crate) const BAD_INPUT: u8 = 65;
 pub(crate) const INTERNAL: u8 = 70;
 /// A file or network error.
 pub(crate) const FILE: u8 = 74;
-/// Two runs of one case differ.
-pub(crate) const NONDETERMINISM: u8 = 75;
 
 /// Returns the worse of two verdicts' codes: violated, then unknown, then holds.
 pub(crate) fn worse(one: u8, other: u8) -> u8 {
@@ -28,7 +22,8 @@ pub(crate) fn worse(one: u8, other: u8) -> u8 {
 }
 
 /// An error that ends a command, with its exit code.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct Failure {
     pub(crate) code: u8,
     pub(crate) message: String,

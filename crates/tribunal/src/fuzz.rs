@@ -8,8 +8,8 @@ use explorer::any::ReplayOptions;
 use explorer::campaign::fuzz::{Found, run_input};
 use explorer::subject::OnEngine;
 use explorer::{
-    AnyScenario, Broken, Budget, CaseOptions, Drafts, Effort, Outcome, Replayed, Report, Scenario,
-    repro, signature,
+    AnyScenario, Broken, Budget, CaseOptions, Drafts, Effort, Field, Outcome, Replayed, Report,
+    Scenario, counterexample, field, repro, signature,
 };
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use test_runner::report::{Saved, Section};
 use test_runner::{Failures, SavedFailure};
 use world::parts::fault_words;
 
@@ -181,7 +182,8 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
     let shrink = |finding: &_| {
         let case = failures.explain(finding, Some(&Effort::default()))?;
         let case = case.filter(|case| reproduces(scenario, &case.repro, &case.anomaly.signature()));
-        Ok(case.map(|case| if found.is_seeded { case } else { case.without_origin() }))
+        Ok(case
+            .map(|case| if found.is_seeded { case } else { counterexample::without_origin(case) }))
     };
     // A failure that cannot be shrunk and replayed with its signature counts as nondeterminism.
     let Some((_, Ok(Some(failure)))) = failures.save_each(&drafts, shrink).next() else {
@@ -189,24 +191,22 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
         return nondeterminism(&name, &format!("it first failed with {}", finding.anomaly));
     };
     let SavedFailure { case: exhibit, path: saved, .. } = failure;
-    let mut lines = vec![exhibit.headline()];
-    lines.extend(exhibit.story.iter().cloned());
-    match &saved {
-        Ok(path) => {
-            let shown = path.strip_prefix(&package).unwrap_or(path).to_string_lossy();
-            lines.push(match exhibit.is_saved_as(path) {
-                true => format!("  saved    {shown}"),
-                false => format!("  known    {shown}, another case of this signature"),
-            });
-            lines.push(format!("  replay   {}", replay_command(&package, &shown)));
+    let title = explorer::story::title(&name, exhibit.mutant.as_deref());
+    let mut section = Section::of_case(&title, &exhibit);
+    section.fields = match &saved {
+        Ok(file) => {
+            let path = file.strip_prefix(&package).unwrap_or(file).display().to_string();
+            let replay = replay_command(&package, &path);
+            let saved = Saved { path, is_known: !exhibit.is_saved_as(file), replay };
+            vec![saved.field(), field!("replay", "{}", saved.replay)]
         }
-        Err(error) => lines.push(format!("  unsaved  {error}")),
-    }
+        Err(error) => vec![field!("unsaved", "{error}")],
+    };
     // Files saved in CI are discarded, so print the repro too.
     if saved.is_err() || repro::in_ci() {
-        lines.push(exhibit.repro);
+        section.fields.push(Field::plain(exhibit.repro));
     }
-    lines.join("\n")
+    section.to_string()
 }
 
 /// Returns whether `text` is a repro for the heap engine that fails with `signature`.

@@ -1,7 +1,7 @@
 //! `tribunal explore`: checks the arguments, and opens and closes the outputs of a search.
 //!
 //! A *campaign* is the search of one scenario. `campaigns` runs and reports one for each scenario,
-//! and `failures` saves what they find. `test` handles the names of a package's Rust tests.
+//! and `failures` reports what they find. `test` handles the names of a package's Rust tests.
 
 mod arguments;
 mod campaigns;
@@ -10,8 +10,6 @@ mod test;
 
 use crate::exit::{self, Failure};
 use crate::report::html::Pages;
-use crate::report::junit;
-use crate::report::results::Results;
 use crate::report::shards::{ScenarioResult, Shards};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros, systems};
@@ -22,25 +20,19 @@ pub(crate) use arguments::{Arguments, Output};
 use campaigns::Campaigns;
 use clap::Parser as _;
 use explorer::any::On;
-use explorer::{AnyScenario, Broken, Budget, CaseOptions, Expected, Report, SeedToken, Strategy};
+use explorer::{
+    AnyScenario, Broken, Budget, CaseOptions, Expected, Report, SeedToken, Strategy, field,
+};
 use html_report::hints::suggestion;
 use node::MutationKind;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 use world::{Faults, Mutant};
 
 /// The default number of cases per scenario.
 const DEFAULT_SEEDS: u64 = 20_000;
 /// The default number of cases for all scenarios together: about a minute's work.
 const ALL_SEEDS: u64 = 200_000;
-
-/// The JSON lines, HTML pages and JUnit cases that campaigns write.
-struct Outputs<'a> {
-    results: &'a mut Results,
-    pages: Option<&'a mut Pages>,
-    cases: Vec<junit::Case>,
-}
 
 /// Reports the shards' results, as if one machine had run the campaign.
 pub(crate) fn merge(
@@ -143,43 +135,28 @@ fn search(
     engine: On<'_>,
 ) -> Result<u8, Failure> {
     // Check the outputs now, so that a long campaign does not fail at its end.
-    let Output { json, out, report, .. } = &arguments.output;
     for scenario in chosen {
         repros::check_writable(&arguments.repro_root(*scenario))?;
     }
-    let mut results = Results::open(*json, out.as_deref())?;
-    let mut pages = report.as_deref().map(Pages::open).transpose()?;
+    let mut pages = arguments.output.report.as_deref().map(Pages::open).transpose()?;
 
     let stop = progress::stop_on_interrupt()?;
     if let Err(why) = explorer::logs::filter() {
         note!("{why}");
     }
-    let mut outputs = Outputs { results: &mut results, pages: pages.as_mut(), cases: Vec::new() };
-    let code = Campaigns::new(arguments, engine, &stop).run(chosen, &mut outputs);
-
-    // Record the scenarios that an error or an interruption has left unfinished, so that the JUnit
-    // report does not look like a pass.
-    for scenario in &chosen[outputs.cases.len()..] {
-        let why = code.as_ref().err().map_or("interrupted".into(), |error| error.message.clone());
-        outputs.cases.push(junit::Case::of_test(&scenario.name(), Err(why), Duration::ZERO));
-    }
-    if let Err(error) = junit::write(arguments.output.junit.as_deref(), &outputs.cases) {
-        results.defer_error(error);
-    }
-    repros::warn_about_unclaimed(registry);
-
-    // If standard output failed, the results are incomplete and must not replace the old file.
-    let stdout_failed = matches!(&code, Err(failure) if failure.code == exit::FILE);
-    let closed = if stdout_failed { Ok(()) } else { results.close() };
+    let code = arguments.output.during(|results| {
+        let code = Campaigns::new(arguments, engine, &stop, results, pages.as_mut()).run(chosen);
+        repros::warn_about_unclaimed(registry);
+        code
+    });
     let page = pages.map(Pages::close).transpose();
 
-    // Both outputs are closed by now, so an error can end the command.
+    // All outputs are closed by now, so an error can end the command.
     let code = code?;
-    closed?;
     if let Some(page) = page?
-        && !json
+        && !arguments.output.json
     {
-        print_line(format!("  report   {}", page.display()))?;
+        print_line(field!("report", "{}", page.display()))?;
     }
     Ok(code)
 }

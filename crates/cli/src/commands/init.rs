@@ -6,6 +6,7 @@ use crate::resolve::systems;
 use crate::terminal::paste::{self, quote};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
+use explorer::field;
 use explorer::repro::write;
 use process_pool::build::Source;
 use std::path::{Path, PathBuf};
@@ -136,8 +137,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
             write(&directory.join(name), text)?;
         }
         print_line(format!("{shown}: a server with a bug, its client, and their tribunal.toml"))?;
-        print_line("  ci       .github/workflows: set the repository's variable TRIBUNAL_WHEEL")?;
-        print_line(format!("  next     {}", paste::line(&["test", &shown.to_string()])))?;
+        print_line(field!(
+            "ci",
+            ".github/workflows: set the repository's variable TRIBUNAL_WHEEL"
+        ))?;
+        print_line(field!("next", "{}", paste::line(&["test", &shown.to_string()])))?;
         return Ok(exit::HOLDS);
     }
     let own = || Source::own().map(|own| own.upstream().unwrap_or(own));
@@ -162,8 +166,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
         write(&directory.join(name), &text)?;
     }
     print_line(format!("{shown}: {}", template.about))?;
-    print_line("  ci       .github/workflows: tests on every pull request, and a nightly search")?;
-    print_line(format!("  next     cd {} && cargo test", quote(&shown.to_string())))?;
+    print_line(field!(
+        "ci",
+        ".github/workflows: tests on every pull request, and a nightly search"
+    ))?;
+    print_line(field!("next", "cd {} && cargo test", quote(&shown.to_string())))?;
     if tribunal.is_local() {
         let portable = tribunal.upstream().map(|upstream| upstream.to_string());
         note!(
@@ -187,18 +194,19 @@ fn from_compose(path: &Path) -> Result<u8, Failure> {
     let file = draft.files[0].0.to_string_lossy();
     print_line(format!("{file}: a test of {}", explorer::printable(&draft.services.join(", "))))?;
     for (service, why) in &draft.skipped {
-        print_line(explorer::printable(&format!("  skipped  {service}: {why}")))?;
+        print_line(field!("skipped", "{service}: {why}"))?;
     }
-    print_line(format!("  edit     to check results, name a short script as `journey` in {file}"))?;
+    print_line(field!("edit", "to check results, name a short script as `journey` in {file}"))?;
     let [test, client] =
         [0, 1].map(|index| draft.files[index].0.file_name().unwrap_or_default().display());
-    print_line("  ignore   list target in .gitignore")?;
+    print_line(field!("ignore", "list target in .gitignore"))?;
     print_line(format!(
         "           list target, tests/repros, {test} and {client} in .dockerignore"
     ))?;
     let words = ["test", &file];
-    print_line(format!(
-        "  next     {}",
+    print_line(field!(
+        "next",
+        "{}",
         paste::line(&words[..2 - usize::from(file == systems::FILE)])
     ))?;
     Ok(exit::HOLDS)

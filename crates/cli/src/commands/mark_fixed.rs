@@ -1,10 +1,12 @@
 //! `tribunal mark-fixed`: turns an open case into a regression test.
 
 use crate::exit::{self, Failure};
+use crate::report::failure;
+use crate::resolve::cases;
 use crate::resolve::scenarios::Registry;
-use crate::resolve::{cases, repros};
 use crate::terminal::print::print_line;
 use clap::Args;
+use explorer::field;
 use explorer::subject::{Checked, MAX_NEIGHBORS};
 use explorer::{Replayed, repro};
 use std::path::Path;
@@ -41,14 +43,14 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
         let Checked { replay, tables, unchecked, .. } = case.check(false, 0)?;
         let verdict = &replay.outcome.verdict;
         if !verdict.holds() {
-            print_line(format!("  verdict  {verdict}"))?;
-            print_line(format!("  refused  {} does not pass, so it is unchanged", path.display()))?;
-            print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
-            return Ok(if verdict.is_violated() { exit::VIOLATED } else { exit::UNKNOWN });
+            print_line(field!("verdict", "{verdict}"))?;
+            print_line(field!("refused", "{} does not pass, so it is unchanged", path.display()))?;
+            print_line(failure::command("replay", &path))?;
+            return Ok(exit::of(verdict));
         }
         if let Some(why) = unchecked {
-            print_line(format!("  refused  {} is unchanged, because {why}", path.display()))?;
-            print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
+            print_line(field!("refused", "{} is unchanged, because {why}", path.display()))?;
+            print_line(failure::command("replay", &path))?;
             return Ok(exit::UNKNOWN);
         }
         let marked = repro::mark_fixed(&case.saved.text, replay.outcome.digest, &tables);
@@ -57,7 +59,7 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
         drift = checked.drift;
         match checked.replay.replayed {
             Replayed::Drifted(why) if refits => {
-                print_line(format!("  refused  {} has drifted: {why}", path.display()))?;
+                print_line(field!("refused", "{} has drifted: {why}", path.display()))?;
                 return Ok(exit::UNKNOWN);
             }
             Replayed::Drifted(_) => {}
@@ -70,15 +72,15 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
     let folder = path.parent().unwrap_or(Path::new(""));
     let neighbor = neighbor.map(|text| repro::save(folder, &text)).transpose()?;
     repro::write(&path, &marked)?;
-    print_line(format!("  fixed    {} passes, and must do so from now on", path.display()))?;
-    drift.into_iter().try_for_each(|how| print_line(format!("  note     {how}")))?;
+    print_line(field!("fixed", "{} passes, and must do so from now on", path.display()))?;
+    drift.into_iter().try_for_each(|how| print_line(field!("note", "{how}")))?;
     if let Some(saved) = neighbor {
-        print_line(format!("  warning  a similar case still fails: {}", replay.outcome.verdict))?;
-        print_line("           the bug is still there, or another one has the same signature")?;
-        print_line(format!("  saved    {}, the similar case, as open", saved.display()))?;
+        print_line(field!("warning", "a similar case still fails: {}", replay.outcome.verdict))?;
+        print_line(field!("", "the bug is still there, or another one has the same signature"))?;
+        print_line(field!("saved", "{}, the similar case, as open", saved.display()))?;
     } else if tried > 0 {
         let cases = explorer::story::plural(tried, "similar case");
-        print_line(format!("  nearby   {cases} did not have its failure either"))?;
+        print_line(field!("nearby", "{cases} did not have its failure either"))?;
     }
     Ok(exit::HOLDS)
 }

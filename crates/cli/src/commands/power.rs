@@ -7,7 +7,6 @@ mod measured;
 mod table;
 
 use crate::exit::{self, Failure};
-use crate::report::json::JSON_VERSION;
 use crate::resolve::rebuild::{Part, reexec_with};
 use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::print::{note, print_line};
@@ -25,6 +24,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use table::Table;
+use test_runner::report::json;
 use world::Mutant;
 
 /// Measure how soon each strategy finds mutants
@@ -350,7 +350,7 @@ fn print_row(
             let mutant = bug.map(ToString::to_string);
             print_line(
                 json!({
-                    "version": JSON_VERSION, "holds": measured.holds,
+                    "version": json::VERSION, "holds": measured.holds,
                     "should_hold": measured.expected == Expected::Holds,
                     "kind": "power", "scenario": scenario.name(), "mutant": mutant,
                     "strategy": strategy, "campaigns": measured.campaigns, "found": measured.found,

@@ -5,6 +5,7 @@ use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, repros};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
+use explorer::field;
 use explorer::page::folder::{self, Folder};
 use explorer::{Replay, Replayed, Verdict, repro, story};
 use std::io::IsTerminal as _;
@@ -68,22 +69,22 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     } else {
         print_line(replay.story.join("\n"))?;
     }
-    print_line(format!("  verdict  {}", replay.outcome.verdict))?;
+    print_line(field!("verdict", "{}", replay.outcome.verdict))?;
     let (digest, saved) = (repro::hex(replay.outcome.digest), &replay.expected_digest);
     print_line(match digest == *saved {
-        true => format!("  digest   {digest}, as saved"),
-        false => format!("  digest   {digest}, saved as {saved}: this is a different run"),
+        true => field!("digest", "{digest}, as saved"),
+        false => field!("digest", "{digest}, saved as {saved}: this is a different run"),
     })?;
     if replay.outcome.verdict.is_violated() {
         let again = repros::command(&["replay"], path);
         case.print_folder(|root| Folder::of_replay(&replay, path, &again, root))?;
     }
     match &replay.replayed {
-        Replayed::Reproduces => print_line("  replay   reproduces")?,
-        Replayed::Passes => print_line("  replay   passes")?,
+        Replayed::Reproduces => print_line(field!("replay", "reproduces"))?,
+        Replayed::Passes => print_line(field!("replay", "passes"))?,
         Replayed::Drifted(why) => {
-            print_line(format!("  replay   drifted: {why}"))?;
-            print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
+            print_line(field!("replay", "drifted: {why}"))?;
+            print_line(field!("refit", "{}", repros::command(&["shrink", "--refit"], path)))?;
         }
     }
     Ok(exit_code(&replay.replayed))
@@ -113,14 +114,18 @@ fn exit_code(replayed: &Replayed) -> u8 {
 }
 
 /// Reports that a command has no failure to work on, and returns the exit code.
-pub(crate) fn report_no_failure(replay: &Replay, path: &Path, verb: &str) -> Result<u8, Failure> {
+pub(crate) fn report_no_failure(
+    replay: &Replay,
+    path: &Path,
+    verb: &'static str,
+) -> Result<u8, Failure> {
     let holds = replay.outcome.verdict == Verdict::Holds;
     if holds {
-        print_line(format!("  {verb:<8} nothing to do: the case does not fail"))?;
+        print_line(field!(verb, "nothing to do: the case does not fail"))?;
     }
     if let Replayed::Drifted(why) = &replay.replayed {
-        print_line(format!("  drifted  {why}"))?;
-        print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
+        print_line(field!("drifted", "{why}"))?;
+        print_line(field!("refit", "{}", repros::command(&["shrink", "--refit"], path)))?;
     }
     Ok(if holds { exit::HOLDS } else { exit::UNKNOWN })
 }

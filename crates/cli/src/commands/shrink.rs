@@ -3,12 +3,13 @@
 use super::replay::report_no_failure;
 use super::values;
 use crate::exit::{self, Failure};
-use crate::report::text;
+use crate::report::failure;
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, repros, tests};
 use crate::terminal::print::print_line;
 use crate::terminal::progress;
 use clap::Args;
+use explorer::field;
 use explorer::page::Inside;
 use explorer::page::folder::Folder;
 use explorer::{Effort, Replayed, Status, repro};
@@ -52,13 +53,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             // Any change can make a service pass, and then only this file still has its bug.
             Replayed::Passes if replay.status == Status::Open && is_service => {
                 let shown = path.display();
-                print_line(format!("  refit    no similar case fails, so {shown} is unchanged"))?;
+                print_line(field!("refit", "no similar case fails, so {shown} is unchanged"))?;
                 suggest_marking(&path)?;
                 return Ok(exit::HOLDS);
             }
             Replayed::Passes => return save_refitted(&path, &case.saved.text, arguments),
             Replayed::Drifted(why) => {
-                print_line(format!("  refit    no similar case restores it: {why}"))?;
+                print_line(field!("refit", "no similar case restores it: {why}"))?;
                 if replay.status == Status::Open && refitted.outcome.verdict.holds() {
                     suggest_marking(&path)?;
                 }
@@ -72,7 +73,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         case.cases.shrink(&case.saved, &effort)
     })?;
     let Some(exhibit) = exhibit else {
-        print_line("  shrink   the case failed once, but not when it ran again")?;
+        print_line(field!("shrink", "the case failed once, but not when it ran again"))?;
         return Ok(exit::UNKNOWN);
     };
     let directory = match arguments.repros.as_deref() {
@@ -80,19 +81,19 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         root => repro::folder(&repros::root(root), &exhibit.scenario, exhibit.mutant.as_deref()),
     };
     let saved = repro::save(&directory, &exhibit.repro);
-    print_line(text::failure(&exhibit, saved.as_deref().ok(), case.system.as_deref()))?;
+    print_line(failure::full(&exhibit, saved.as_deref().ok(), case.system.as_deref()))?;
     if saved.is_err() {
         print_line(&exhibit.repro)?;
     }
     let saved = saved?;
     if saved != path && saved.parent() == path.parent() && replay.status == Status::Open {
-        print_line(format!("  note     {} is the same failure: delete it", path.display()))?;
+        print_line(field!("note", "{} is the same failure: delete it", path.display()))?;
     }
     let again = repros::command(&["replay"], &saved);
     case.print_folder(|root| Folder::of_failure(&exhibit, &Inside::default(), &again, root))?;
     if arguments.emit_test && tests::is_test_engine(case.header.engine.as_deref()) {
         let name = &exhibit.scenario;
-        print_line(format!("  test     none is needed: {name} replays its cases in tests/repros"))?;
+        print_line(field!("test", "none is needed: {name} replays its cases in tests/repros"))?;
     } else if arguments.emit_test {
         print_line(test_source(&saved))?;
     }
@@ -102,7 +103,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 /// Prints what to do with an open case that passes even after a refit.
 fn suggest_marking(path: &Path) -> Result<(), Failure> {
     let mark = repros::command(&["mark-fixed"], path);
-    print_line(format!("  note     if you have fixed its bug, run {mark}"))
+    print_line(field!("note", "if you have fixed its bug, run {mark}"))
 }
 
 /// Saves a refitted case that passes. It replaces the drifted file, except in CI or with
@@ -112,9 +113,9 @@ fn save_refitted(path: &Path, text: &str, arguments: &Arguments) -> Result<u8, F
         None if !repro::in_ci() => repro::write(path, text)?,
         root => repro::save(&repros::root(root.as_deref()), text)?,
     };
-    print_line("  refit    every placed fault finds its event, and the case passes")?;
-    print_line(format!("  saved    {}", saved.display()))?;
-    print_line(format!("  replay   {}", repros::command(&["replay"], &saved)))?;
+    print_line(field!("refit", "every placed fault finds its event, and the case passes"))?;
+    print_line(field!("saved", "{}", saved.display()))?;
+    print_line(failure::command("replay", &saved))?;
     Ok(exit::HOLDS)
 }
 

@@ -10,20 +10,18 @@ use super::values::{duration, short_fault_list, system_faults};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
 use crate::report::shards::{ShardResult as _, Shards};
-use crate::report::{junit, searched};
 use crate::resolve::{repros, systems};
-use crate::terminal::print::print_line;
 use crate::terminal::{paste, progress};
 use clap::{Args, FromArgMatches as _};
-use explorer::subject::Error;
-use explorer::{SeedToken, Shard};
-use process_pool::test_program::{Part, Search, Searched, TestProgram, Typed};
+use explorer::{SeedToken, Shard, Verdict};
+use process_pool::test_program::{Part, Search, TestProgram, Typed};
 use shards::{SystemResult, fingerprint};
 use std::ffi::OsString;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_runner::report::json;
 use world::{Faults, Seed};
 
 /// Test the Compose services or the programs of a tribunal.toml, or any command
@@ -109,7 +107,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     if let [program, rest @ ..] = &arguments.command[..] {
         return command::run(arguments, program, rest);
     }
-    arguments.run(arguments.shard.map_or(Part::Whole, Part::Shard))
+    let part = arguments.shard.map_or(Part::Whole, Part::Shard);
+    arguments.during(|results| arguments.run(part, results))
 }
 
 /// Merges the results of a test's shards, reports them, and returns the exit code.
@@ -128,8 +127,8 @@ pub(super) fn merge(shards: Shards<SystemResult>, output: &Output) -> Result<u8,
     // The shards' arguments say what was searched, and those of `merge` where the output goes.
     let Output { json, out, repros, no_shrink, junit, .. } = output.clone();
     let arguments = Arguments { json, out, repros, no_shrink, junit, ..original };
-    let results = shards.results.into_iter().map(|shard| shard.result).collect();
-    arguments.run(Part::Merge(results))
+    let part = Part::Merge(shards.results.into_iter().map(|shard| shard.result).collect());
+    arguments.during(|results| arguments.run(part, results))
 }
 
 impl Arguments {
@@ -139,64 +138,34 @@ impl Arguments {
         Self::from_arg_matches(&command.try_get_matches_from(words)?)
     }
 
-    /// Runs a part of the search of a system, reports it, and returns the exit code.
-    #[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
-    fn run(&self, part: Part) -> Result<u8, Failure> {
-        let file = if self.file.is_dir() { &self.file.join(systems::FILE) } else { &self.file };
-        let started = Instant::now();
-        let write_junit = |result: Result<&Searched, String>| {
-            let case = junit::Case::of_test(&file.to_string_lossy(), result, started.elapsed());
-            junit::write(self.junit.as_deref(), &[case])
-        };
-
-        let mut test = match systems::open(file) {
-            Ok(test) => test,
-            Err(failure) => {
-                // Ignore a failure to write the JUnit report: the error in opening the system's
-                // file matters more.
-                _ = write_junit(Err(failure.message.clone()));
-                return Err(failure);
-            }
-        };
-        let search = Search { part, ..self.search(file)? };
-        let mut results = Results::open(self.json, self.out.as_deref())?;
-        self.hide_outputs(&mut test, &results, &search);
-
-        let stop = progress::stop_on_interrupt()?;
-        let searched = test.search(search, &stop);
-        if let Err(failure) = write_junit(searched.as_ref().map_err(Error::to_string)) {
-            // The user should still see the verdict.
-            results.defer_error(failure);
-        }
-
-        match searched {
-            Ok(searched) => {
-                let is_interrupted = stop.load(Ordering::Relaxed);
-                let code = self.report(searched, file, is_interrupted, &mut results)?;
-                results.close()?;
-                Ok(code)
-            }
-            // Write a JSON report that says why no case ran.
-            Err(error @ (Error::NotStarted(_) | Error::Interrupted)) => {
-                results.write_line(&serde_json::json!({
-                    "version": explorer::json::VERSION, "kind": "report", "scenario": test.name,
-                    "cases": 0, "verdict": "unknown", "undecided_reason": error.to_string(),
-                }))?;
-                results.close()?;
-                Err(error.into())
-            }
-            Err(error) => Err(error.into()),
-        }
+    /// See [`Results::during`].
+    fn during(
+        &self,
+        work: impl FnOnce(&mut Results) -> Result<u8, Failure>,
+    ) -> Result<u8, Failure> {
+        Results::during(self.json, self.out.as_deref(), self.junit.as_deref(), work)
     }
 
-    /// Reports the result of a search or of one shard, and returns the exit code.
-    fn report(
-        &self,
-        mut searched: Searched,
-        file: &Path,
-        is_interrupted: bool,
-        results: &mut Results,
-    ) -> Result<u8, Failure> {
+    /// Runs a part of the search of a system, reports it, and returns the exit code.
+    fn run(&self, part: Part, results: &mut Results) -> Result<u8, Failure> {
+        let file = if self.file.is_dir() { &self.file.join(systems::FILE) } else { &self.file };
+        let stop = progress::stop_on_interrupt()?;
+        let mut searched = results.record(&file.to_string_lossy(), |results| {
+            let mut test = systems::open(file)?;
+            let search = Search { part, ..self.search(file)? };
+            hide_outputs(&mut test, results, &search);
+
+            test.search(search, &stop).map_err(Failure::from).or_else(|failure| {
+                // The system has not started, or the user has not waited for that.
+                if failure.code == exit::UNKNOWN {
+                    let verdict = Verdict::Unknown(failure.message.clone());
+                    results.write_line(&json::without_cases(&test.name, &verdict))?;
+                }
+                Err(failure)
+            })
+        })?;
+
+        let is_interrupted = stop.load(Ordering::Relaxed);
         if let Some((shard, result)) = self.shard.zip(searched.shard.take()) {
             let fingerprint = fingerprint(file);
             let result = SystemResult { fingerprint, shard, is_interrupted, result };
@@ -206,31 +175,13 @@ impl Arguments {
             // the cases have checked enough.
             let has_failure = searched.verdict.is_violated() || searched.is_nondeterministic;
             if !has_failure && !is_interrupted {
-                if !self.json {
-                    print_line(format!("{}: no failure in shard {shard}", file.display()))?;
-                }
+                results.print(format!("{}: no failure in shard {shard}", file.display()))?;
                 return Ok(exit::HOLDS);
             }
         }
 
-        let code = searched::report(&searched, results, self.json, Some(file))?;
-        Ok(if searched.passes { exit::HOLDS } else { code })
-    }
-
-    /// Hides the files that this command writes from the code under test.
-    fn hide_outputs(&self, test: &mut TestProgram, results: &Results, search: &Search) {
-        test.outputs.extend(results.outputs(search.repros.as_deref()));
-        if let Some(root) = &search.repros {
-            // Hide only this test's subdirectory, because `root` may be the project itself, which
-            // must stay visible.
-            test.outputs.push(explorer::repro::folder(root, &test.name, None));
-        }
-        if let Some(junit) = &self.junit
-            && junit::has_only_reports(junit)
-            && let Ok(path) = std::path::absolute(junit)
-        {
-            test.outputs.push(path);
-        }
+        results.report(&searched, Some(file))?;
+        Ok(if searched.passes { exit::HOLDS } else { exit::of_test(&searched) })
     }
 
     /// Returns the arguments on which the result of a search depends. A shard stores them for
@@ -278,4 +229,15 @@ impl Arguments {
             typed: Some(typed),
         })
     }
+}
+
+/// Hides the files that this command writes from the code under test.
+fn hide_outputs(test: &mut TestProgram, results: &Results, search: &Search) {
+    test.outputs.extend(results.outputs(search.repros.as_deref()));
+    if let Some(root) = &search.repros {
+        // Hide only this test's subdirectory, because `root` may be the project itself, which must
+        // stay visible.
+        test.outputs.push(explorer::repro::folder(root, &test.name, None));
+    }
+    test.outputs.extend(results.junit_output());
 }

@@ -10,6 +10,8 @@ use crate::terminal::width::wrap;
 use clap::Args;
 use explorer::story;
 use explorer::why::{Turning, Why, Without};
+use explorer::{Field, field};
+use test_runner::report::Section;
 
 /// Explain a saved failure: the operations and faults it needs, and its point of no return
 #[derive(Args)]
@@ -37,20 +39,20 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         if !replay.outcome.verdict.is_violated() {
             return report_no_failure(&replay, &saved.path, "why");
         }
-        lines.push("  nearby   the case passes, so this explains a similar one that fails".into());
+        lines.push(field!("nearby", "the case passes, so this explains a similar one that fails"));
         why = case.cases.why(&case.saved)?;
     }
     let Some(why) = why else { return Ok(exit::UNKNOWN) };
     lines.extend(differences(&why));
     lines.extend(if is_test { why.certainty() } else { turning_point(&why) });
     lines.extend(decisive_events(&why));
-    print_line(wrap(&lines.join("\n")))?;
+    print_line(wrap(&Section { fields: lines, ..Section::default() }.to_string()))?;
     Ok(exit::VIOLATED)
 }
 
 /// Describes what changes without each part of the case.
-fn differences(why: &Why) -> Vec<String> {
-    let mut lines = vec![format!("  verdict  {}", why.anomaly)];
+fn differences(why: &Why) -> Vec<Field> {
+    let mut lines = vec![field!("verdict", "{}", why.anomaly)];
     lines.extend(why.needs());
     for part in &why.parts {
         let without = match &part.without {
@@ -59,20 +61,20 @@ fn differences(why: &Why) -> Vec<String> {
             Without::Otherwise(how) => format!("the run ends differently: {how}"),
             Without::Impossible => "not tried, because it cannot be removed on its own".to_owned(),
         };
-        lines.push(format!("  without  {}: {without}", part.what));
+        lines.push(field!("without", "{}: {without}", part.what));
     }
     if let Some(nearest) = &why.nearest {
-        lines.push(format!("  passes   {}; the first difference:", nearest.change));
+        lines.push(field!("passes", "{}; the first difference:", nearest.change));
         let event = |event: Option<&_>| {
             event.map_or("the run is over".to_owned(), |event| describe(event, &why.names))
         };
-        lines.push(format!("           - {}", event(why.events.get(nearest.first))));
-        lines.push(format!("           + {}", event(nearest.events.get(nearest.first))));
+        lines.push(field!("", "- {}", event(why.events.get(nearest.first))));
+        lines.push(field!("", "+ {}", event(nearest.events.get(nearest.first))));
     }
     lines
 }
 
-fn turning_point(why: &Why) -> Vec<String> {
+fn turning_point(why: &Why) -> Vec<Field> {
     let text = match why.turning {
         None if why.futures.is_empty() => {
             "unknown: the run is too long to repeat with other random choices".to_owned()
@@ -87,12 +89,12 @@ fn turning_point(why: &Why) -> Vec<String> {
             after.failed
         ),
     };
-    vec![format!("  decided  {text}")]
+    vec![field!("decided", "{text}")]
 }
 
-fn decisive_events(why: &Why) -> Vec<String> {
+fn decisive_events(why: &Why) -> Vec<Field> {
     let Some(Turning { before, after }) = why.turning else { return Vec::new() };
-    let line = |prefix, event| format!("             {prefix}{}", describe(event, &why.names));
+    let line = |prefix, event| field!("", "  {prefix}{}", describe(event, &why.names));
     match why.events.get(before.events..after.events).unwrap_or_default() {
         [] => {
             Vec::from_iter(why.events.get(before.events).map(|event| line("just before: ", event)))

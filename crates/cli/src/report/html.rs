@@ -1,7 +1,7 @@
 //! `explore --report DIR`: the page of a campaign, with a page for each of its failures.
 
 use crate::exit::Failure;
-use crate::report::text::{conclusions, is_expected};
+use crate::report::text::conclusions;
 use crate::resolve::repros;
 use crate::terminal::paste;
 use explorer::page::{Inside, save};
@@ -9,6 +9,7 @@ use explorer::{AnyScenario, Counterexample, Report, Verdict, story};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use test_runner::exit::is_expected;
 
 const INDEX: &str = "index.html";
 

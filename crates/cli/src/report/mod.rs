@@ -1,10 +1,9 @@
-//! A campaign's results as text, JSON and HTML.
+//! The outputs of the command line, and the table of scenarios. `test_runner::report` renders the
+//! rest.
 
+pub(crate) mod failure;
 pub(crate) mod html;
-pub(crate) mod json;
-pub(crate) mod junit;
 pub(crate) mod results;
-pub(crate) mod searched;
 pub(crate) mod shards;
 pub(crate) mod summary;
 pub(crate) mod text;

@@ -1,18 +1,27 @@
-//! Writes a command's results to standard output and to a file of JSON lines.
+//! Writes a command's results: text or JSON to standard output, and the files of `--out` and
+//! `--junit`.
 
-use crate::exit::Failure;
-use crate::report::json::JSON_VERSION;
+use super::failure;
+use crate::exit::{self, Failure};
 use crate::terminal::print::{note, print_line};
+use process_pool::test_program::Searched;
 use serde_json::{Value, json};
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 use tempfile::TempPath;
+use test_runner::report::{json, junit};
 
-/// Writes JSON lines to standard output, a file, or both.
+/// The outputs of one command.
 pub(crate) struct Results {
-    printing: bool,
+    /// Whether standard output gets JSON lines instead of text.
+    is_json: bool,
     file: Option<OutputFile>,
+    has_lines: bool,
+    junit: Option<PathBuf>,
+    pub(crate) suite: junit::Suite,
     /// The first write error. It is reported at the end, so that the run still gives its verdict.
     error: Option<Failure>,
 }
@@ -27,8 +36,35 @@ pub(crate) struct OutputFile {
 }
 
 impl Results {
-    pub(crate) fn open(printing: bool, path: Option<&Path>) -> Result<Self, Failure> {
-        Ok(Self { printing, file: path.map(OutputFile::create).transpose()?, error: None })
+    /// Opens the outputs, and closes them after `work`, which returns the exit code.
+    pub(crate) fn during(
+        is_json: bool,
+        out: Option<&Path>,
+        junit: Option<&Path>,
+        work: impl FnOnce(&mut Self) -> Result<u8, Failure>,
+    ) -> Result<u8, Failure> {
+        let mut results = Self {
+            is_json,
+            file: out.map(OutputFile::create).transpose()?,
+            has_lines: false,
+            junit: junit.map(Path::to_owned),
+            suite: junit::Suite::default(),
+            error: None,
+        };
+        let code = work(&mut results);
+
+        if let Some(Err(error)) = junit.map(|path| results.suite.write(path)) {
+            results.defer_error(Failure::file(error.to_string()));
+        }
+        // If standard output has failed, or there is no result, the old file is the better one.
+        let is_complete = match &code {
+            Ok(_) => true,
+            Err(failure) => results.has_lines && failure.code != exit::FILE,
+        };
+        let committed = results.file.filter(|_| is_complete).map_or(Ok(()), OutputFile::commit);
+
+        let code = code?;
+        results.error.map_or(committed, Err).map(|()| code)
     }
 
     /// Returns the files that this command writes while it runs, besides the default directories.
@@ -43,6 +79,46 @@ impl Results {
         paths.into_iter().filter_map(resolve).filter(is_file).collect()
     }
 
+    /// Returns the path of `--junit`, if hiding it from the code under test hides nothing else.
+    pub(crate) fn junit_output(&self) -> Option<PathBuf> {
+        std::path::absolute(self.junit.as_ref().filter(|path| junit::has_only_reports(path))?).ok()
+    }
+
+    /// Prints text, unless standard output is for JSON.
+    pub(crate) fn print(&self, text: impl Display) -> Result<(), Failure> {
+        if self.is_json { Ok(()) } else { print_line(text) }
+    }
+
+    /// Runs the search of a test, and adds its result to the JUnit report.
+    #[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
+    pub(crate) fn record<E: Display>(
+        &mut self,
+        name: &str,
+        search: impl FnOnce(&mut Self) -> Result<Searched, E>,
+    ) -> Result<Searched, E> {
+        let started = Instant::now();
+        let result = search(self);
+        self.suite.cases.push(match &result {
+            Ok(Searched { passes, verdict, text, .. }) => junit::Case {
+                name: name.to_owned(),
+                problem: (!passes).then(|| verdict.clone()),
+                output: text.clone(),
+                time: started.elapsed(),
+            },
+            Err(error) => junit::Case::of_error(name, error.to_string(), started.elapsed()),
+        });
+        result
+    }
+
+    /// Writes a test's JSON lines and prints its text. `system` is its `tribunal.toml`.
+    pub(crate) fn report(&mut self, test: &Searched, system: Option<&Path>) -> Result<(), Failure> {
+        self.write_line(&test.json)?;
+        if let Some((case, saved)) = &test.failure {
+            self.write_line(&json::failure(&failure::describe(case, saved.as_deref(), system)))?;
+        }
+        self.print(&test.text)
+    }
+
     pub(crate) fn write_line(&mut self, line: &Value) -> Result<(), Failure> {
         if let Some(out) = &mut self.file
             && let Err(error) = writeln!(out.file, "{line}")
@@ -51,28 +127,23 @@ impl Results {
             self.file = None;
             self.defer_error(failure);
         }
-        if self.printing { print_line(line.to_string()) } else { Ok(()) }
+        self.has_lines = true;
+        if self.is_json { print_line(line) } else { Ok(()) }
     }
 
     /// Reports the scenarios that were skipped because of an interrupt.
     pub(crate) fn report_not_run(&mut self, scenarios: Vec<String>) -> Result<(), Failure> {
         note!("tribunal: interrupted: not run: {}", scenarios.join(", "));
         self.write_line(&json!({
-            "version": JSON_VERSION,
+            "version": json::VERSION,
             "kind": "interrupted",
             "not_run": scenarios,
         }))
     }
 
-    /// Remembers an error for [`Self::close`] to return.
+    /// Remembers an error for [`Self::during`] to return.
     pub(crate) fn defer_error(&mut self, failure: Failure) {
         self.error.get_or_insert(failure);
-    }
-
-    /// Moves the file to its final path, and returns the first deferred error, if any.
-    pub(crate) fn close(self) -> Result<(), Failure> {
-        let committed = self.file.map_or(Ok(()), |out| out.commit());
-        self.error.map_or(committed, Err)
     }
 }
 

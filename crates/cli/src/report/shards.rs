@@ -1,13 +1,13 @@
 //! The result files of shards, from `explore` and from `test`.
 
 use crate::exit::Failure;
-use crate::report::json::JSON_VERSION;
 use crate::terminal::paste;
-use explorer::{AnyScenario, Budget, Report, Shard, Share, Strategy, repro};
+use explorer::{AnyScenario, Shard, Share, Strategy, repro};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::path::PathBuf;
+use test_runner::report::json;
 
 const RERUN_HINT: &str =
     "leave this file out, and merge prints the command that runs its shard again";
@@ -56,7 +56,7 @@ pub(crate) trait ShardResult: Serialize + DeserializeOwned {
     /// Returns the JSON line.
     fn to_line(&self, arguments: &[String]) -> Value {
         let mut line = json!({
-            "version": JSON_VERSION,
+            "version": json::VERSION,
             "kind": Self::KIND,
             "tribunal": env!("CARGO_PKG_VERSION"),
             "asked": arguments,
@@ -259,12 +259,10 @@ impl Shards<ScenarioResult> {
         })
     }
 
-    /// Merges a scenario's shards into one report. Returns `None` if any is missing.
-    pub(crate) fn report(&self, scenario: &dyn AnyScenario, budget: &Budget) -> Option<Report> {
-        let name = scenario.name();
+    /// Returns the results of a scenario's shards.
+    pub(crate) fn of(&self, name: &str) -> Vec<String> {
         let own = self.results.iter().filter(|result| result.scenario == name);
-        let shares: Vec<_> = own.map(|result| result.share.clone()).collect();
-        explorer::merge(scenario, budget, &shares).ok()
+        own.flat_map(|result| serde_json::to_string(&result.share)).collect()
     }
 }
 

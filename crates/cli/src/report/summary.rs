@@ -1,10 +1,10 @@
 //! The headings and totals of a run over all scenarios.
 
-use crate::report::text::is_expected;
 use crate::resolve::repros;
 use explorer::{Expected, Report};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use test_runner::exit::is_expected;
 
 /// The results so far of a run over all scenarios.
 #[derive(Default)]

@@ -1,16 +1,13 @@
-//! A campaign's results as text: the table, the details and each failure.
+//! A campaign's results as text: the table and the details.
 //!
 //! A *campaign* is the search of one scenario, and a *shard* is one machine's part of it.
 
-use crate::resolve::repros;
-use crate::terminal::paste;
 use crate::terminal::width::width;
-use explorer::story::{size, system_title, title};
+use explorer::story::title;
 use explorer::verbosity::is_verbose;
-use explorer::{Counterexample, Finding, Report, Swept, repro};
+use explorer::{Finding, Report, Swept, repro};
 use history::clip::fit;
-use node::MutationKind;
-use std::path::Path;
+use test_runner::exit::{is_expected, tolerates_duplicates};
 use world::Faults;
 use world::parts::fault_word;
 
@@ -114,18 +111,6 @@ impl Table {
         }
         line.trim_end().to_owned()
     }
-}
-
-/// Returns whether the verdict is the expected one. `handle_twice` need not be found, because a
-/// correct protocol tolerates duplicate messages.
-pub(crate) fn is_expected(report: &Report) -> bool {
-    report.is_expected() || tolerates_duplicates(report)
-}
-
-fn tolerates_duplicates(report: &Report) -> bool {
-    let twice = MutationKind::HandleTwice.name();
-    let mutant = report.mutant.as_deref().and_then(|mutant| mutant.split('(').next());
-    mutant == Some(twice) && report.verdict().holds()
 }
 
 /// Formats a campaign's faults, marks, metrics and digest.
@@ -264,115 +249,5 @@ fn format_list(head: &str, items: &[String]) -> String {
     }
     text.truncate(text.len() - " ·".len());
     text.push('\n');
-    text
-}
-
-/// Returns the command that reproduces a failure from its seed, if it has one. `system` is its
-/// `tribunal.toml`.
-pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> Option<String> {
-    // The saved case of a tested command does not record the command line, so no rerun command can
-    // be built from it.
-    if explorer::unclaimed::is_of_command(&exhibit.scenario) {
-        return None;
-    }
-
-    let flags = repro::origin(&exhibit.repro)?;
-    let file = system.map(|file| paste::relative(file).display().to_string());
-    let mut words =
-        file.as_ref().map_or(vec!["explore", &exhibit.scenario], |file| vec!["test", file]);
-    words.extend(flags.iter().map(String::as_str));
-    // A test's name implies its engine.
-    Some(paste::line(words.strip_suffix(&["--engine", "service"]).unwrap_or(&words)))
-}
-
-/// Returns whether a failure's report shows the command that reruns its seed. That is needed if the
-/// case was not saved, and in CI, which discards the saved file.
-fn shows_seed(saved: Option<&Path>) -> bool {
-    is_verbose() || saved.is_none() || repro::in_ci()
-}
-
-/// Formats a failure: the verdict, the trace, and the commands to run next.
-pub(crate) fn failure(
-    exhibit: &Counterexample,
-    saved: Option<&Path>,
-    system: Option<&Path>,
-) -> String {
-    let Counterexample { scenario, story, .. } = exhibit;
-    let mut text = match system.and_then(Path::parent) {
-        Some(folder) => exhibit.headline_as(&system_title(folder, scenario)) + "\n",
-        None => exhibit.headline() + "\n",
-    };
-    let rerun = if shows_seed(saved) { rerun_command(exhibit, system) } else { None };
-    text.extend(rerun.iter().map(|command| format!("  rerun    {command}\n")));
-    for line in story {
-        text.push_str(line);
-        text.push('\n');
-    }
-    text.push_str(&format!("  signature  {}\n", exhibit.anomaly.signature()));
-
-    // Without --verbose, the size in the headline is enough.
-    if is_verbose() {
-        text.push_str(&describe_shrinking(exhibit, saved));
-    }
-    let Some(saved) = saved else { return text };
-
-    if exhibit.cut_short {
-        text.push_str(&format!("  resume   {}\n", repros::command(&["shrink"], saved)));
-    }
-    // If a case with this signature was saved before, that one is kept.
-    text.push_str(&match exhibit.is_saved_as(saved) {
-        true => format!("  saved    {}\n", saved.display()),
-        false => format!(
-            "  known    {}, another case of this signature; --repros DIR saves this one\n",
-            saved.display()
-        ),
-    });
-    if rerun.is_none() || is_verbose() {
-        text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
-    }
-
-    if is_verbose() {
-        text.push_str(&format!("  view     {}\n", repros::command(&["view"], saved)));
-        if repro::header(saved, &exhibit.repro).is_ok_and(|header| header.engine.is_none()) {
-            text.push_str(&format!("  why      {}\n", repros::command(&["why"], saved)));
-        }
-    }
-    text
-}
-
-/// Formats how far a case was shrunk, or else the command that shrinks it.
-fn describe_shrinking(exhibit: &Counterexample, saved: Option<&Path>) -> String {
-    let Counterexample { before, runs, .. } = exhibit;
-    if *runs > 0 {
-        // The original size does not count the holds (injected delays), so a case that has only
-        // those would seem to grow.
-        let after = exhibit.size();
-        let seems_to_grow = *before == exhibit.after && size(*before) != after;
-        let from = if seems_to_grow { "to".to_owned() } else { size(*before) + " →" };
-        return format!("  shrunk   {from} {after} ({runs} runs)\n");
-    }
-
-    match saved {
-        Some(saved) if exhibit.is_saved_as(saved) => {
-            format!("  shrink   {}\n", repros::command(&["shrink"], saved))
-        }
-        _ => String::new(),
-    }
-}
-
-/// Formats a failure that was saved without shrinking, and omits its trace.
-pub(crate) fn short_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
-    let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
-    let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
-    let rerun = if shows_seed(saved) { rerun_command(exhibit, None) } else { None };
-    text.extend(rerun.map(|command| format!("  rerun    {command}\n")));
-    if let Some(saved) = saved {
-        text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
-    }
-    if let Some(saved) = saved
-        && is_verbose()
-    {
-        text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
-    }
     text
 }

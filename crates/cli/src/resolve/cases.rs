@@ -10,7 +10,7 @@ use crate::terminal::print::print_line;
 use explorer::page::folder::Folder;
 use explorer::repro::{self, Header};
 use explorer::subject::{Cases, Checked, MAX_NEIGHBORS, OnEngine, SavedCase};
-use explorer::{CaseOptions, Replay, unclaimed};
+use explorer::{CaseOptions, Replay, field, unclaimed};
 use process_pool::test_program::TestProgram;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -123,12 +123,11 @@ impl Opened<'_> {
         if !tests::is_test_engine(self.header.engine.as_deref()) {
             return Ok(());
         }
-        print_line(match write(&self.target.join(PAGES)) {
-            Ok(folder) => {
-                folder.describe(&folder.path.to_string_lossy(), &paste::line(&[])).join("\n")
-            }
-            Err(error) => format!("  files    not written: {error}"),
-        })
+        let fields = match write(&self.target.join(PAGES)) {
+            Ok(folder) => folder.describe(&folder.path.to_string_lossy(), &paste::line(&[])),
+            Err(error) => vec![field!("files", "not written: {error}")],
+        };
+        fields.iter().try_for_each(print_line)
     }
 
     /// Replays the case. Unless `once` is set, fails if repeated runs differ.

@@ -2,6 +2,7 @@
 //! file or a scenario. A failed write to standard output is an error, not a panic.
 
 use crate::exit::Failure;
+use std::fmt::Display;
 use std::io::{self, Write as _};
 
 /// Like `eprintln!`, but escapes control characters.
@@ -13,8 +14,9 @@ macro_rules! note {
 pub(crate) use note;
 
 /// Prints `text`, adding a final newline if it has none.
-pub(crate) fn print_line(text: impl AsRef<str>) -> Result<(), Failure> {
-    let text = html_report::printable(text.as_ref());
+pub(crate) fn print_line(text: impl Display) -> Result<(), Failure> {
+    let text = text.to_string();
+    let text = html_report::printable(&text);
     let end = if text.ends_with('\n') { "" } else { "\n" };
     let mut out = io::stdout().lock();
     let written = out.write_all(text.as_bytes()).and_then(|()| out.write_all(end.as_bytes()));

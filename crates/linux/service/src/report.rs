@@ -25,9 +25,10 @@ mod tried;
 mod untested;
 mod warnings;
 
+use explorer::{Field, field};
 pub(crate) use notes::{COUNTED_CALLS, advise, note};
 
 /// Formats the line for something that a pass says nothing about.
-fn not_exercised(what: &str) -> String {
-    format!("  not exercised   {what}")
+fn not_exercised(what: &str) -> Field {
+    field!("not exercised", "{what}")
 }

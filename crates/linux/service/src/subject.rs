@@ -307,7 +307,7 @@ impl Cases for Trials<'_> {
         if let Some(write) = self.service.missing_write(case) {
             let mut checked = self.on.check(case, true, 0)?;
             checked.replay.replayed =
-                Replayed::Drifted(format!("the journey has no `{write}` any more"));
+                Replayed::changed(format!("the journey has no `{write}` any more"));
             return Ok(checked);
         }
 
@@ -316,11 +316,11 @@ impl Cases for Trials<'_> {
         };
         const CHANGE: &str = "the test's machines have changed since the case was saved";
         let mut checked = self.on.check(&fitted, once, limit)?;
-        checked.replay.story.push(format!("  note     {CHANGE}"));
+        checked.replay.story.push(explorer::field!("note", "{CHANGE}").to_string());
 
         // The pass may be due to the missing machine, and so shows no fix.
         if has_lost_machine && checked.replay.replayed == Replayed::Passes {
-            checked.replay.replayed = Replayed::Drifted(CHANGE.to_owned());
+            checked.replay.replayed = Replayed::changed(CHANGE);
         }
         Ok(checked)
     }
@@ -328,7 +328,7 @@ impl Cases for Trials<'_> {
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
         let mut shrunk = self.on.shrink(&self.fitted(case), effort)?;
         if let Some((shrunk, warning)) = shrunk.as_mut().zip(self.service.ledger.warning()) {
-            shrunk.story.push(format!("  warning  {warning}"));
+            shrunk.story.push(explorer::field!("warning", "{warning}").to_string());
         }
         Ok(shrunk)
     }

@@ -35,3 +35,8 @@ pub use sweep::{debug, exit, serve, with_subject};
 
 /// The engine's name in repros.
 pub const NAME: &str = "store";
+
+/// Returns the number of a sweep's workloads, and whether it expects no failure.
+pub fn plan(sweep: &Sweep) -> (u32, bool) {
+    (sweep.workloads, sweep.expected.is_none())
+}

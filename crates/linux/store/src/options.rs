@@ -280,12 +280,6 @@ impl Sweep {
         Self { expected: Some(text.to_owned()), ..self }
     }
 
-    /// Returns the number of workloads, and whether the test expects no failure.
-    #[doc(hidden)]
-    pub fn plan(&self) -> (u32, bool) {
-        (self.workloads, self.expected.is_none())
-    }
-
     /// Limits the real time of one process of the store. The default is 20 seconds.
     pub fn deadline(self, deadline: Duration) -> Self {
         Self { deadline, ..self }

@@ -77,9 +77,10 @@ pub use {
 // For Tribunal's other crates.
 pub use {
     case::value::Data,
+    checkers::{field, message::Field},
     generate::seeds::{batch_of, first_batch, is_scheduled},
     html_report::printable,
-    report::{invocation, json, output, unclaimed, verbosity},
+    report::{counterexample, invocation, output, unclaimed, verbosity},
     run::{abandon, focus::Focus, logs, signature, term::Term},
     triage::drafts::{self, Drafts},
 };

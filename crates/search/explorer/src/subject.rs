@@ -23,6 +23,7 @@ use crate::shrink::Effort;
 use crate::triage::drafts::Drafts;
 use crate::triage::replay;
 use checkers::Anomaly;
+use checkers::message::Field;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -198,11 +199,11 @@ pub trait Subject: Sync {
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     /// What the listed faults did not reach. These lines come directly under the verdict.
-    pub gaps: Vec<String>,
+    pub gaps: Vec<Field>,
     /// What the search covered, and what it did not.
-    pub lines: Vec<String>,
+    pub lines: Vec<Field>,
     /// The limits of every search of this subject. They are shown only if the verdict holds.
-    pub limits: Vec<String>,
+    pub limits: Vec<Field>,
     /// The warnings that the user must see even if the test passes.
     pub warnings: Vec<String>,
     /// How to build the tests so that they run faster. A process shows this only once.
@@ -246,7 +247,7 @@ pub fn save_findings(progress: &Progress, drafts: &Drafts, saved: &mut usize) ->
     let save = |finding: &Finding| {
         let case = drafts.origin(finding).map_or("a case".into(), |seed| format!("seed {seed}"));
         let signature = finding.anomaly.signature();
-        format!("{case} fails: {signature}\n  {}", drafts.save_and_describe(finding))
+        format!("{case} fails: {signature}\n{}", drafts.save_and_describe(finding))
     };
 
     let already_saved = std::mem::replace(saved, found.len());
@@ -358,6 +359,22 @@ impl Subject for OnEngine<'_> {
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
         self.scenario.explore(budget, progress)
+    }
+
+    fn search_shard(
+        &self,
+        budget: &Budget,
+        shard: Shard,
+        progress: &Progress,
+    ) -> Result<(Report, String), String> {
+        let (share, report) = crate::explore_shard(self.scenario, budget, shard, progress);
+        Ok((report, serde_json::to_string(&share).map_err(|error| error.to_string())?))
+    }
+
+    fn merge(&self, budget: &Budget, shards: &[String]) -> Result<Report, String> {
+        let shares = shards.iter().map(|text| serde_json::from_str(text));
+        let shares = shares.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        crate::merge(self.scenario, budget, &shares).map_err(|_| "a shard is missing".to_owned())
     }
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {

@@ -3,7 +3,7 @@
 use crate::saved::{package, shown};
 use explorer::page::folder::Folder;
 use explorer::verbosity::details;
-use explorer::{SeedToken, invocation, repro};
+use explorer::{Field, SeedToken, field, invocation, repro};
 use std::path::{Path, PathBuf};
 
 #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
@@ -88,12 +88,12 @@ impl Caller {
     }
 
     /// Returns a report's lines about a folder. Failing to write it is not a second failure.
-    pub(crate) fn folder_lines(&self, folder: std::io::Result<Folder>) -> Vec<String> {
+    pub(crate) fn folder_lines(&self, folder: std::io::Result<Folder>) -> Vec<Field> {
         match folder {
             Ok(folder) => {
                 details(folder.describe(&self.shown(&folder.path), &self.program())).collect()
             }
-            Err(error) => vec![format!("  files    not written: {error}")],
+            Err(error) => vec![field!("files", "not written: {error}")],
         }
     }
 
@@ -121,8 +121,8 @@ impl Caller {
     }
 
     /// Formats the report's line with the command that runs this seed alone.
-    pub(crate) fn rerun_line(&self, seed: SeedToken) -> String {
-        format!("  rerun    {}", self.seed_command(seed))
+    pub(crate) fn rerun_line(&self, seed: SeedToken) -> Field {
+        field!("rerun", "{}", self.seed_command(seed))
     }
 
     /// Returns the command that runs the case of one seed.

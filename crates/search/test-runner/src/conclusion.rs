@@ -6,8 +6,8 @@
 //! fails, or has drifted. It is *unclaimed* if no test of the package runs it.
 
 use crate::caller::Caller;
-use crate::explored::Explored;
-use crate::overview::{Reported, Source, overview};
+use crate::explored::{Explored, Reported, Source};
+use crate::report::{Section, json};
 use crate::saved::{Replayed, warn};
 use crate::test::Settings;
 use explorer::campaign::Rank;
@@ -15,15 +15,18 @@ use explorer::page::folder::Folder;
 use explorer::story::plural;
 use explorer::subject::{Error, Summary};
 use explorer::verbosity::details;
-use explorer::{Anomaly, Broken, Budget, Replay, Verdict, signature};
+use explorer::{Anomaly, Broken, Budget, Field, Replay, Verdict, field, signature};
 use process_pool::test_program::Searched;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Once;
 
 /// The line below the overview of a system's findings.
-const ACCEPT_HELP: &str = "  help     to accept one, add `{ signature = \"…\" }` to the list \
+const ACCEPT_HELP: &str = "to accept one, add `{ signature = \"…\" }` to the list \
     `ignore` at the top of the test's file";
+/// The note on a failure of the first run.
+const FIRST_RUN: &str = "this happened in the first run, which has the setups and only scripted \
+    faults. There is no case to save: run the test again to repeat it";
 
 /// Everything from which the report of a finished test is made.
 pub(crate) struct Conclusion<'a> {
@@ -72,7 +75,7 @@ impl Conclusion<'_> {
         Ok(Searched {
             passes,
             is_nondeterministic: self.nondeterminism().is_some(),
-            text: self.text(&verdict, &failures).join("\n"),
+            text: self.text(&verdict, &failures),
             json: self.json(&verdict, passes, &failures),
             verdict,
             shard: self.explored.shard.clone(),
@@ -177,36 +180,64 @@ impl Conclusion<'_> {
             .filter(move |case| case.failure().is_some() && (is_strict || case.problem().is_some()))
     }
 
-    /// Returns the lines of the report: the verdict, the failures, and then notes on the search.
-    fn text(&self, verdict: &Verdict, failures: &[Reported]) -> Vec<String> {
-        let Explored { report, caller, .. } = self.explored;
-        let mut lines = self.headlines(verdict);
-        if !verdict.is_violated() {
-            lines.extend(self.summary.gaps.iter().cloned());
+    /// Renders the report: the verdict, the failures, and then notes on the search.
+    fn text(&self, verdict: &Verdict, failures: &[Reported]) -> String {
+        let mut sections = Vec::from_iter(self.headline(verdict));
+        let has_overview = verdict.is_violated() && failures.len() > 1;
+        if has_overview {
+            sections.push(self.overview(failures));
         }
-        if verdict.is_violated() && failures.len() > 1 {
-            lines.extend(overview(&caller.title(&report.scenario), failures));
-            let has_file = matches!(caller, Caller::Command { title: None, .. });
-            if has_file {
-                lines.push(ACCEPT_HELP.to_owned());
-            }
-            lines.extend(failures.iter().map(|failure| format!("\n{}", failure.text)));
-            lines.push(String::new());
-        } else {
-            lines.extend(failures.iter().map(|failure| failure.text.clone()));
+        for Reported { section, .. } in failures {
+            let mut section = section.clone();
+            section.fields.extend(has_overview.then(|| Field::plain("")));
+            sections.push(section);
         }
 
-        lines.extend(self.saved_case_notes(verdict));
+        let fields = self.notes(verdict);
+        if !fields.is_empty() {
+            sections.push(Section { fields, ..Section::default() });
+        }
+        Vec::from_iter(sections.iter().map(Section::to_string)).join("\n")
+    }
+
+    /// Returns the section with which a report of several failures starts.
+    fn overview(&self, failures: &[Reported]) -> Section {
+        let Explored { report, caller, .. } = self.explored;
+        let widths = failures.iter().map(|failure| failure.signature.chars().count());
+        let width = widths.max().unwrap_or_default();
+
+        let verdict = format!("VIOLATED   {} findings, worst first", failures.len());
+        let mut section = Section::new(&caller.title(&report.scenario), verdict);
+        for Reported { signature, source, saved, .. } in failures {
+            let count = match source {
+                Source::Cases(cases) => plural(*cases as usize, "case"),
+                Source::FirstRun => "first run".to_owned(),
+                Source::Replay => "replayed".to_owned(),
+            };
+            let saved = saved.as_deref().unwrap_or("not saved");
+            section
+                .fields
+                .push(Field::plain(format!("  {signature:<width$}   {count:<9}  {saved}")));
+        }
+
+        let has_file = matches!(caller, Caller::Command { title: None, .. });
+        section.fields.extend(has_file.then(|| field!("help", "{ACCEPT_HELP}")));
+        section.fields.push(Field::plain(""));
+        section
+    }
+
+    /// Returns the fields that end the report.
+    fn notes(&self, verdict: &Verdict) -> Vec<Field> {
+        let Explored { report, caller, .. } = self.explored;
+        let mut lines = self.saved_case_notes(verdict);
         if let Verdict::Unknown(_) = verdict {
             let Summary { seed, example, .. } = self.summary;
-            let example = example.map(|seed| format!("  example  {}", caller.seed_command(seed)));
+            let example = example.map(|seed| field!("example", "{}", caller.seed_command(seed)));
             lines.extend(seed.map(|seed| caller.rerun_line(seed)).or(example));
         }
         if verdict.is_violated() && report.interrupted {
             let cases = plural(report.cases as usize, "case");
-            lines.push(format!(
-                "  note     interrupted after {cases}, so there may be more to find"
-            ));
+            lines.push(field!("note", "interrupted after {cases}, so there may be more to find"));
         }
 
         lines.extend(self.ignored_lines());
@@ -221,7 +252,7 @@ impl Conclusion<'_> {
     }
 
     /// Returns the notes on the saved cases that are not reported as failures.
-    fn saved_case_notes(&self, verdict: &Verdict) -> Vec<String> {
+    fn saved_case_notes(&self, verdict: &Verdict) -> Vec<Field> {
         let Explored { replayed, unclaimed, caller, .. } = self.explored;
         let mut lines = Vec::new();
 
@@ -230,36 +261,36 @@ impl Conclusion<'_> {
             .filter(|case| !self.failing_cases().any(|other| other.path == case.path))
         {
             match (case.problem(), &case.replay) {
-                (None, _) => lines.extend(
-                    case.drift.iter().map(|how| format!("  note     {}: {how}", case.shown)),
-                ),
+                (None, _) => lines
+                    .extend(case.drift.iter().map(|how| field!("note", "{}: {how}", case.shown))),
                 // The headline already has this problem.
                 (Some(problem), _) if *verdict == Verdict::Unknown(problem.clone()) => {}
                 (Some(_), Ok(replay))
                     if replay.replayed == explorer::Replayed::Passes && verdict.is_violated() =>
                 {
-                    lines.push(format!(
-                        "  stale    {} is open, but passes. If it had the failure above, delete \
+                    lines.push(field!(
+                        "stale",
+                        "{} is open, but passes. If it had the failure above, delete \
                          it. If you have fixed its bug, run `{}`",
                         case.shown,
                         caller.command("mark-fixed", &case.shown)
                     ));
                 }
-                (Some(problem), _) => lines.push(format!("  stale    {problem}")),
+                (Some(problem), _) => lines.push(field!("stale", "{problem}")),
             }
         }
 
         if let tried @ 1.. = replayed.iter().map(|case| case.tried).sum() {
             let cases = plural(tried, "case");
-            lines.push(format!("  nearby   tried {cases} similar to saved ones that pass"));
+            lines.push(field!("nearby", "tried {cases} similar to saved ones that pass"));
         }
         let is_headline = |problem: &&String| *verdict == Verdict::Unknown((*problem).clone());
-        lines.extend(unclaimed.iter().filter(|line| !is_headline(line)).cloned());
+        lines.extend(unclaimed.iter().filter(|line| !is_headline(line)).map(Field::plain));
         lines
     }
 
     /// Returns one line for each ignored finding, with the open cases that show it.
-    fn ignored_lines(&self) -> Vec<String> {
+    fn ignored_lines(&self) -> Vec<Field> {
         let Explored { report, replayed, .. } = self.explored;
         let mut open = BTreeMap::<String, Vec<&str>>::new();
         for case in replayed {
@@ -277,10 +308,10 @@ impl Conclusion<'_> {
             let signature = known.anomaly.signature();
             let paths = open.remove(&signature).map(|paths| format!(" · {}", paths.join(", ")));
             let paths = paths.unwrap_or_default();
-            lines.push(format!("  ignored  {cases}, first seed {seed}: {signature}{paths}"));
+            lines.push(field!("ignored", "{cases}, first seed {seed}: {signature}{paths}"));
         }
         for (signature, paths) in open {
-            lines.push(format!("  ignored  no new case: {signature} · {}", paths.join(", ")));
+            lines.push(field!("ignored", "no new case: {signature} · {}", paths.join(", ")));
         }
         lines
     }
@@ -298,34 +329,31 @@ impl Conclusion<'_> {
         })
     }
 
-    /// Returns the first lines of a report whose verdict is not a violation.
-    fn headlines(&self, verdict: &Verdict) -> Vec<String> {
+    /// Returns the first section of a report whose verdict is not a violation.
+    fn headline(&self, verdict: &Verdict) -> Option<Section> {
         let Explored { report, caller, .. } = self.explored;
-        let name = caller.title(&report.scenario);
-        let open: Vec<_> = self.unignored_cases().filter_map(Replayed::open_failure).collect();
-        match (self.nondeterminism(), &report.broken) {
+        let open = self.unignored_cases().filter_map(Replayed::open_failure);
+        let mut fields = Vec::from_iter(open.map(|line| field!("open", "{line}")));
+        fields.retain(|_| verdict.holds());
+
+        let text = match (self.nondeterminism(), &report.broken) {
+            // `tribunal doctor` inspects only Rust packages, so it cannot help a system.
+            (Some(how), _) if self.is_command() => format!(
+                "NONDETERMINISM   {how}: look for a host file or a variable that changes, or for \
+                 RDRAND"
+            ),
             (Some(how), _) => {
-                let help = match caller {
-                    // `tribunal doctor` inspects only Rust packages, so it cannot help a system.
-                    Caller::Command { .. } => {
-                        "look for a host file or a variable that changes, \
-                         or for RDRAND"
-                    }
-                    _ => "`tribunal doctor` looks for the cause",
-                };
-                vec![format!("{name}   NONDETERMINISM   {how}: {help}")]
+                format!("NONDETERMINISM   {how}: `tribunal doctor` looks for the cause")
             }
-            (_, Some(Broken::File { seed, reason })) => vec![format!(
-                "{name}   an operation of seed {seed} cannot be saved and read back unchanged: \
-                 {reason}"
-            )],
-            _ if verdict.is_violated() => Vec::new(),
-            _ if open.is_empty() || !verdict.holds() => vec![format!("{name}   {verdict}")],
-            _ => {
-                let open = open.iter().map(|line| format!("  open     {line}"));
-                [format!("{name}   {verdict} in new cases")].into_iter().chain(open).collect()
-            }
-        }
+            (_, Some(Broken::File { seed, reason })) => format!(
+                "an operation of seed {seed} cannot be saved and read back unchanged: {reason}"
+            ),
+            _ if verdict.is_violated() => return None,
+            _ if fields.is_empty() => verdict.to_string(),
+            _ => format!("{verdict} in new cases"),
+        };
+        fields.extend_from_slice(&self.summary.gaps);
+        Some(Section { fields, ..Section::new(&caller.title(&report.scenario), text) })
     }
 
     /// Returns each failure with its report, worst first. `saved` is the first finding's file.
@@ -336,13 +364,10 @@ impl Conclusion<'_> {
 
         for anomaly in self.first_run_failures() {
             let signature = anomaly.signature();
-            let text = format!(
-                "{}   VIOLATED   {anomaly}\n  signature  {signature}\n  note     this happened in \
-                 the first run, which has the setups and only scripted faults. There is no case to \
-                 save: run the test again to repeat it",
-                caller.title(&report.scenario)
-            );
-            failures.push(Reported { signature, source: Source::FirstRun, saved: None, text });
+            let mut section = Section::violated(&caller.title(&report.scenario), anomaly);
+            section.fields =
+                vec![field!("signature", "{signature}"), field!("note", "{FIRST_RUN}")];
+            failures.push(Reported { signature, source: Source::FirstRun, saved: None, section });
         }
         for case in self.failing_cases() {
             self.add_saved_case(&mut failures, case);
@@ -357,18 +382,20 @@ impl Conclusion<'_> {
         let exhibit = self.explored.new_failure()?;
         let signature = exhibit.anomaly.signature();
 
-        let mut lines = Vec::new();
+        let mut section;
         if self.is_expected(&exhibit.anomaly) {
-            lines.extend(self.explored.show(exhibit));
-            lines.push(format!("  expected {signature}"));
+            section = Section::of_case(&self.explored.title(exhibit), exhibit);
+            section.fields.push(field!("expected", "{signature}"));
         } else {
-            lines.push(self.explored.tell(exhibit));
+            section = self.explored.tell(exhibit);
             let expected = self.settings.expected.iter();
-            lines.extend(expected.map(|other| format!("  expected another failure: {other}")));
+            section
+                .fields
+                .extend(expected.map(|other| field!("expected", "another failure: {other}")));
         }
 
         let cases = self.explored.report.findings.first().map_or(1, |finding| finding.count);
-        Some(Reported { signature, source: Source::Cases(cases), saved, text: lines.join("\n") })
+        Some(Reported { signature, source: Source::Cases(cases), saved, section })
     }
 
     /// Adds a failing saved case to the failure with its signature, or else as a further one.
@@ -383,56 +410,54 @@ impl Conclusion<'_> {
                 signature,
                 source: finding.map_or(Source::Replay, |finding| Source::Cases(finding.count)),
                 saved: Some(case.shown.clone()),
-                text: self.tell_saved(case, replay),
+                section: self.tell_saved(case, replay),
             });
             return;
         };
 
         // One trace is enough for an open bug, but a regression gets its own.
-        let text = if case.problem().is_none() && case.neighbor.is_none() {
-            format!("  open     {} still fails", case.shown)
+        same.section.fields.push(if case.problem().is_none() && case.neighbor.is_none() {
+            field!("open", "{} still fails", case.shown)
         } else {
-            self.tell_saved(case, replay)
-        };
-        same.text = format!("{}\n{text}", same.text);
+            Field::plain(self.tell_saved(case, replay))
+        });
     }
 
     /// Returns the report of a saved case that fails.
-    fn tell_saved(&self, case: &Replayed, replay: &Replay) -> String {
+    fn tell_saved(&self, case: &Replayed, replay: &Replay) -> Section {
         let Explored { report, caller, .. } = self.explored;
         let shown = &case.shown;
         let name = caller.title(&report.scenario);
 
-        let mut lines = vec![format!("{name}   {}", replay.outcome.verdict)];
-        lines.extend(replay.story.iter().cloned());
-        lines.push(match (case.problem(), &replay.replayed) {
+        let mut lines = vec![match (case.problem(), &replay.replayed) {
             _ if case.neighbor.is_some() => {
-                format!("  saved    {shown} passes, but the similar case above fails")
+                field!("saved", "{shown} passes, but the similar case above fails")
             }
-            (Some(problem), explorer::Replayed::Drifted(_)) => format!("  saved    {problem}"),
-            (Some(_), _) => format!("  saved    {shown}: fixed, but it fails again"),
-            (None, _) if report.cases > 0 => format!("  saved    {shown} still fails"),
+            (Some(problem), explorer::Replayed::Drifted(_)) => field!("saved", "{problem}"),
+            (Some(_), _) => field!("saved", "{shown}: fixed, but it fails again"),
+            (None, _) if report.cases > 0 => field!("saved", "{shown} still fails"),
             (None, _) => {
-                format!("  saved    {shown} still fails; --keep-going searches nevertheless")
+                field!("saved", "{shown} still fails; --keep-going searches nevertheless")
             }
-        });
+        }];
 
         let again = caller.command("replay", shown);
-        lines.push(format!("  replay   {again}"));
-        lines.extend(details([format!("  why      {}", caller.command("why", shown))]));
+        lines.push(field!("replay", "{again}"));
+        lines.extend(details([field!("why", "{}", caller.command("why", shown))]));
 
         let folder = Folder::of_replay(replay, &case.path, &again, &caller.pages());
         lines.extend(caller.folder_lines(folder));
-        lines.join("\n")
+        let trace = replay.story.clone();
+        Section { trace, fields: lines, ..Section::new(&name, &replay.outcome.verdict) }
     }
 
     /// Returns the report in JSON: that of the search, with the verdict of the whole test.
     fn json(&self, verdict: &Verdict, passes: bool, failures: &[Reported]) -> Value {
-        let mut json = explorer::json::report(&self.explored.report, passes);
+        let mut json = json::report(&self.explored.report, passes);
         // Clear the bound on the failure rate. It assumes the share of random cases that a
         // scenario's search has, which need not apply here.
         json["bound"].take();
-        json["verdict"] = explorer::json::verdict(verdict).into();
+        json["verdict"] = json::verdict(verdict).into();
         match verdict {
             Verdict::Holds => {}
             Verdict::Unknown(why) => json["undecided_reason"] = why.clone().into(),
@@ -452,7 +477,7 @@ impl Conclusion<'_> {
         }
 
         let describe = |case: &Replayed| {
-            json!({
+            serde_json::json!({
                 "path": case.shown,
                 "status": case.replay.as_ref().ok().map(|replay| replay.status),
                 "signature": case.failure().map(Anomaly::signature),
@@ -466,9 +491,10 @@ impl Conclusion<'_> {
     }
 }
 
-fn unmatched_warning(entry: &str) -> String {
-    format!(
-        "  warning  the entry `{entry}` of `ignore` or --except matched nothing in a whole sweep. \
+fn unmatched_warning(entry: &str) -> Field {
+    field!(
+        "warning",
+        "the entry `{entry}` of `ignore` or --except matched nothing in a whole sweep. \
          If its bug is fixed, remove it"
     )
 }

@@ -4,19 +4,20 @@
 mod caller;
 #[cfg(feature = "processes")]
 mod conclusion;
+pub mod exit;
 mod explored;
-mod failures;
 pub mod nested;
 pub mod overrides;
-mod overview;
+pub mod report;
 mod saved;
+mod steps;
 #[cfg(feature = "processes")]
 mod test;
 mod watch;
 
 pub use explored::{Explored, explore, explore_with};
-pub use failures::{Failures, SavedFailure};
 pub use saved::{replay, replay_all, replay_saved};
+pub use steps::{Failures, Found, SavedFailure, Scope, search};
 #[cfg(feature = "processes")]
 pub use test::{Settings, Test, conclude, run};
 pub use watch::{Outlook, print};

@@ -8,7 +8,7 @@ use crate::caller::Caller;
 use explorer::printable;
 use explorer::subject::{Cases, Checked, Error, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
-use explorer::{Anomaly, AnyScenario, Budget, CaseOptions, Replay, Scenario, Status, repro};
+use explorer::{Anomaly, AnyScenario, Budget, CaseOptions, Replay, Scenario, Status, field, repro};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -61,29 +61,22 @@ impl Replayed {
     pub(crate) fn new(cases: &dyn Cases, path: &Path, caller: &Caller, neighbors: usize) -> Self {
         let case = SavedCase::read(path).map_err(Error::from);
         let checked = case.and_then(|case| cases.check(&case, false, neighbors.min(MAX_NEIGHBORS)));
+        let (mut replay, tried, neighbor, drift) = match checked {
+            Ok(Checked { replay, tried, neighbor, drift, .. }) => {
+                (Ok(replay), tried, neighbor, drift)
+            }
+            Err(error) => (Err(error), 0, None, None),
+        };
+
+        // The events are needed only to write a failure's report files, so free them otherwise.
+        if let Ok(replay) = &mut replay
+            && !replay.outcome.verdict.is_violated()
+        {
+            replay.events = Vec::new();
+        }
         let shown = caller.shown(path);
         let program = caller.program();
-        let path = path.to_owned();
-
-        match checked {
-            Ok(Checked { mut replay, tried, neighbor, drift, .. }) => {
-                // The events are needed only to write a failure's report files, so free them
-                // otherwise.
-                if !replay.outcome.verdict.is_violated() {
-                    replay.events = Vec::new();
-                }
-                Self { path, shown, program, replay: Ok(replay), tried, neighbor, drift }
-            }
-            Err(error) => Self {
-                path,
-                shown,
-                program,
-                replay: Err(error),
-                tried: 0,
-                neighbor: None,
-                drift: None,
-            },
-        }
+        Self { path: path.to_owned(), shown, program, replay, tried, neighbor, drift }
     }
 
     /// Saves the neighbor that fails in place of a fixed case, and adds its path to the trace.
@@ -91,10 +84,11 @@ impl Replayed {
         if let (Some(text), Ok(replay)) = (&self.neighbor, &mut self.replay)
             && replay.status == Status::Fixed
         {
-            replay.story.push(match repro::keep(folder, text) {
-                Ok(path) => format!("  saved    {}, the similar case, as open", show(&path)),
-                Err(error) => format!("  unsaved  {error}"),
-            });
+            let saved = match repro::keep(folder, text) {
+                Ok(path) => field!("saved", "{}, the similar case, as open", show(&path)),
+                Err(error) => field!("unsaved", "{error}"),
+            };
+            replay.story.push(saved.to_string());
         }
     }
 

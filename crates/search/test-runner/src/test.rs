@@ -9,9 +9,10 @@ use crate::conclusion::Conclusion;
 use crate::explored::{self, Plan};
 use crate::overrides::UNLIMITED;
 use crate::watch::{Outlook, TICK, print};
+use crate::{Scope, exit};
 use explorer::abandon::{GRACE_PERIOD, abandon_runs, unless_abandoned};
 use explorer::subject::{Error, Export, SavedCase, Subject, ticking};
-use explorer::{Budget, Effort, Verdict, repro};
+use explorer::{Budget, Effort, Verdict, field, repro};
 use process_pool::child::{Host, on_hangup};
 use process_pool::test_program::{
     ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
@@ -126,8 +127,8 @@ pub fn run(test: &dyn Test) -> Result<String, String> {
         Some(Role::Subject) => Ok(u8::from(serve_request(test).is_err())),
         Some(Role::ForkServer) => Ok(u8::from(test.serve_cases().is_err())),
         Some(Role::Debug) => test.debug(argument.as_ref()).map(|verdict| {
-            println!("\n  verdict  {}", explorer::printable(&verdict.to_string()));
-            if verdict.holds() { 0 } else { 2 - u8::from(verdict.is_violated()) }
+            println!("{}", explorer::printable(&field!("verdict", "{verdict}").below()));
+            exit::of(&verdict)
         }),
         Some(Role::Exec) => Err("`exec` needs the case of a tribunal.toml".to_owned()),
     };
@@ -242,7 +243,13 @@ fn search(
     outlook: Arc<Outlook>,
 ) -> Result<Searched, Error> {
     let Settings { expects_pass, shrinks, seed, saved, .. } = settings;
-    let alone = seed.as_deref().map(str::parse).transpose();
+    let invalid = |why| Error::Unsupported(format!("TRIBUNAL_SEED: {why}"));
+    let scope = match (seed, &flags.part) {
+        (Some(seed), _) => Scope::Seed(seed.parse().map_err(invalid)?),
+        (None, Part::Whole) => Scope::Whole,
+        (None, Part::Shard(shard)) => Scope::Shard(*shard),
+        (None, Part::Merge(shards)) => Scope::Merge(shards.clone()),
+    };
     let caller = match flags.typed.clone() {
         Some(Typed { program, arguments, directory, title, rerun, target }) => {
             Caller::Command { program, arguments, directory, title, rerun, target }
@@ -262,8 +269,7 @@ fn search(
 
     let plan = Plan {
         budget: budget.clone(),
-        shard: if let Part::Shard(shard) = flags.part { Some(shard) } else { None },
-        merged: if let Part::Merge(all) = &flags.part { all.clone() } else { Vec::new() },
+        scope,
         expects_pass: *expects_pass,
         shrink_time: shrinks.then(|| subject.shrink_time(*expects_pass)),
         saved: [saved].into_iter().chain(also_saved).cloned().collect(),
@@ -273,14 +279,13 @@ fn search(
             && *expects_pass
             && matches!(flags.part, Part::Whole),
         repros: flags.repros.clone().unwrap_or_else(default_repros),
-        alone: alone.map_err(|why| Error::Unsupported(format!("TRIBUNAL_SEED: {why}")))?,
         outlook,
         caller,
     };
 
     REPORTING.store(true, Ordering::Relaxed);
     // A merge fails only because of its shards.
-    let refuse = if plan.merged.is_empty() { Error::Unsupported } else { Error::Invalid };
+    let refuse = if let Scope::Merge(_) = plan.scope { Error::Invalid } else { Error::Unsupported };
     let explored = explored::run(subject, plan, &STOP).map_err(refuse)?;
     let summary = subject.summary(&explored.report, explored.exhibit.as_ref());
     let mut searched =
@@ -291,7 +296,7 @@ fn search(
         let exported = unless_abandoned(|| subject.cases().export(&case, &export));
         let exported = exported.unwrap_or(Err(Error::Interrupted));
         let exported = exported.unwrap_or_else(|error| format!("failed: {error}"));
-        searched.text += &format!("\n  export   {exported}");
+        searched.text += &field!("export", "{exported}").below();
     }
     Ok(searched)
 }

@@ -28,7 +28,7 @@ impl test_runner::Test for StoreTest<'_> {
     }
 
     fn settings(&self) -> Settings {
-        let (workloads, expects_pass) = self.sweep.plan();
+        let (workloads, expects_pass) = store::plan(self.sweep);
         // `TRIBUNAL_SEEDS` and `TRIBUNAL_SEED` are meant for cases, which cost far less than
         // workloads.
         let budget = overrides::apply(Budget::seeds(0), expects_pass);

@@ -31,7 +31,7 @@ fn an_old_repro_that_passes_now_has_drifted_and_can_be_refitted() {
     let Replayed::Drifted(why) = replay(TEST, &early).replayed else {
         panic!("it has not drifted")
     };
-    assert!(why.contains("an older simulation"), "{why}");
+    assert!(why.to_string().contains("an older simulation"), "{why}");
 
     let refitted = replay(TEST, &saved(TestProgram::own(TEST).refit(&early).unwrap()));
     assert_eq!(refitted.replayed, Replayed::Reproduces);

@@ -1,6 +1,8 @@
 //! The arguments of `tribunal explore`.
 
 use crate::commands::values::{duration, faults, strategy};
+use crate::exit::Failure;
+use crate::report::results::Results;
 use crate::report::shards::{ScenarioResult, Shards};
 use crate::resolve::{engines, repros};
 use clap::{Args, Parser};
@@ -116,6 +118,16 @@ pub(crate) struct Output {
     /// --mutant or --seed, and for the expected failures of a search of all scenarios]
     #[arg(long, value_name = "DIR", help_heading = FAILURES)]
     pub(crate) repros: Option<PathBuf>,
+}
+
+impl Output {
+    /// See [`Results::during`].
+    pub(super) fn during(
+        &self,
+        work: impl FnOnce(&mut Results) -> Result<u8, Failure>,
+    ) -> Result<u8, Failure> {
+        Results::during(self.json, self.out.as_deref(), self.junit.as_deref(), work)
+    }
 }
 
 /// Parses the arguments that a shard recorded in its result file.

@@ -3,32 +3,35 @@
 //! If the user has *named* scenarios, each gets a full report, and any violation fails the command.
 //! In a search of all scenarios, some are known to be broken, so only a verdict other than the
 //! expected one gets details and fails the command.
-//!
-//! A *campaign* is the search of one scenario. A *shard* is one machine's part of a campaign, and a
-//! `Share` is the shard's result, which `merge` combines with the others.
 
-use super::failures::{Found, report_failures};
-use super::{Arguments, Outputs, budget, campaign_error};
+use super::{Arguments, budget, campaign_error};
 use crate::exit::{self, Failure, worse};
+use crate::report::html::Pages;
+use crate::report::results::Results;
 use crate::report::shards::{ScenarioResult, ShardResult as _};
-use crate::report::text::{self, Table, is_expected};
-use crate::report::{json, junit, summary::Summary};
+use crate::report::summary::Summary;
+use crate::report::text::{self, Table};
 use crate::resolve::repros;
-use crate::terminal::print::{note, print_line};
+use crate::terminal::print::note;
 use crate::terminal::progress;
 use crate::terminal::width::wrap;
 use explorer::any::On;
-use explorer::{
-    AnyScenario, Budget, Counterexample, Drafts, Expected, Finding, Focus, Report, Share, Verdict,
-    signature, story,
-};
+use explorer::subject::OnEngine;
+use explorer::{AnyScenario, Budget, Drafts, Expected, Finding, Focus, Report, signature, story};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use test_runner::exit::{is_expected, of_scenario, of_shard};
+use test_runner::report::{json, junit};
+use test_runner::{Failures, Found, Scope};
+use world::{FaultKind, Faults};
 
 /// The campaigns of one command, and what they have shown so far.
 pub(super) struct Campaigns<'a> {
-    arguments: &'a Arguments,
+    pub(super) arguments: &'a Arguments,
     engine: On<'a>,
-    stop: &'a AtomicBool,
+    pub(super) stop: &'a AtomicBool,
+    pub(super) results: &'a mut Results,
+    pub(super) pages: Option<&'a mut Pages>,
     /// Whether the rows are grouped under headings that say which verdict is expected.
     is_grouped: bool,
     table: Table,
@@ -37,25 +40,14 @@ pub(super) struct Campaigns<'a> {
     unmatched: Vec<&'a String>,
 }
 
-/// The result of one campaign, before it is reported.
-struct Searched {
-    report: Report,
-    /// The result for `merge`, if this is a shard.
-    share: Option<Share>,
-    /// With `--seed`, the failure of that one run.
-    failure: Option<Counterexample>,
-    /// With `--seed`, the trace of that run if it has no failure.
-    passing_story: Option<Vec<String>>,
-}
-
-impl Searched {
-    fn new(report: Report) -> Self {
-        Self { report, share: None, failure: None, passing_story: None }
-    }
-}
-
 impl<'a> Campaigns<'a> {
-    pub(super) fn new(arguments: &'a Arguments, engine: On<'a>, stop: &'a AtomicBool) -> Self {
+    pub(super) fn new(
+        arguments: &'a Arguments,
+        engine: On<'a>,
+        stop: &'a AtomicBool,
+        results: &'a mut Results,
+        pages: Option<&'a mut Pages>,
+    ) -> Self {
         let is_grouped = !arguments.names_scenarios()
             && !arguments.output.json
             && arguments.shard.is_none()
@@ -64,6 +56,8 @@ impl<'a> Campaigns<'a> {
             arguments,
             engine,
             stop,
+            results,
+            pages,
             is_grouped,
             table: Table::new(is_grouped),
             summary: Summary::default(),
@@ -72,20 +66,27 @@ impl<'a> Campaigns<'a> {
     }
 
     /// Runs and reports one campaign per scenario. Returns the exit code.
-    pub(super) fn run(
-        mut self,
-        chosen: &[&dyn AnyScenario],
-        outputs: &mut Outputs<'_>,
-    ) -> Result<u8, Failure> {
-        if !self.arguments.output.json {
-            print_line(self.table.header())?;
+    pub(super) fn run(mut self, chosen: &[&dyn AnyScenario]) -> Result<u8, Failure> {
+        let code = self.run_each(chosen);
+
+        // Record the scenarios that an error or an interruption has left unfinished, so that the
+        // JUnit report does not look like a pass.
+        let cases = &mut self.results.suite.cases;
+        for scenario in &chosen[cases.len()..] {
+            let why = code.as_ref().err().map_or("interrupted".into(), Failure::to_string);
+            cases.push(junit::Case::of_error(&scenario.name(), why, Duration::ZERO));
         }
+        code
+    }
+
+    fn run_each(&mut self, chosen: &[&dyn AnyScenario]) -> Result<u8, Failure> {
+        self.results.print(self.table.header())?;
 
         let mut code = exit::HOLDS;
         for (index, scenario) in chosen.iter().enumerate() {
             if self.stop.load(Ordering::Relaxed) {
                 let remaining = chosen[index..].iter().map(|scenario| scenario.name()).collect();
-                outputs.results.report_not_run(remaining)?;
+                self.results.report_not_run(remaining)?;
                 code = worse(code, exit::UNKNOWN);
                 // Do not report unmatched `--except` patterns: the skipped scenarios might have
                 // matched them.
@@ -96,37 +97,32 @@ impl<'a> Campaigns<'a> {
             if let Some(heading) = self.summary.heading(scenario.shape().expected)
                 && self.is_grouped
             {
-                print_line(wrap(heading))?;
+                self.results.print(wrap(heading))?;
             }
-            code = worse(code, self.run_one(*scenario, outputs)?);
+            code = worse(code, self.run_one(*scenario)?);
         }
 
         if self.is_grouped {
-            print_line(self.summary.text())?;
+            self.results.print(self.summary.text())?;
         }
-        for signature in self.unmatched {
+        for signature in &self.unmatched {
             note!("tribunal: no case failed with {signature:?}, which --except names");
         }
         Ok(code)
     }
 
     /// Runs and reports the campaign of one scenario. Returns its exit code.
-    fn run_one(
-        &mut self,
-        scenario: &dyn AnyScenario,
-        outputs: &mut Outputs<'_>,
-    ) -> Result<u8, Failure> {
+    fn run_one(&mut self, scenario: &dyn AnyScenario) -> Result<u8, Failure> {
         let arguments = self.arguments;
-        let named = arguments.names_scenarios();
-        let json = arguments.output.json;
-
-        let budget = budget(scenario, arguments, self.engine);
-        let root = arguments.repro_root(scenario);
-        let drafts = Drafts::for_campaign(&root, &scenario.name(), &budget)
-            .despite_stale(scenario.erased())
-            .despite_unfocused(scenario.erased(), &budget);
-        let Searched { mut report, share, failure, passing_story } =
-            self.search(scenario, &budget, &drafts)?;
+        let is_named = arguments.names_scenarios();
+        let budget = &budget(scenario, arguments, self.engine);
+        let subject = &OnEngine { scenario, narrow: budget.narrow.clone() };
+        let drafts =
+            Drafts::for_campaign(&arguments.repro_root(scenario), &scenario.name(), budget)
+                .despite_stale(scenario.erased())
+                .despite_unfocused(scenario.erased(), budget);
+        let Found { mut report, shard, failure, passing_trace } =
+            self.search(subject, budget, &drafts)?;
 
         // The focus changes the report's findings, so it is applied before any output.
         let missed = report.not_exercised(budget.expected_faults(&scenario.shape()));
@@ -135,118 +131,101 @@ impl<'a> Campaigns<'a> {
         details += &text::details(&report, arguments.seeds);
         details += &text::not_exercised(&report, missed);
 
-        let is_shard = share.is_some();
-        outputs.results.write_line(&match share {
-            Some(share) => {
-                ScenarioResult { scenario: scenario.name(), share }.to_line(&arguments.to_words())
-            }
-            None => json::report_json(&report, focus, missed),
-        })?;
-        if !json {
-            let format_row = if is_shard { Table::shard_row } else { Table::row };
-            print_line(format_row(&self.table, &report, missed))?;
-        }
+        let report = &report;
+        self.write_row(report, shard.as_deref(), focus, missed)?;
         if let Some(broken) = &report.broken {
             drafts.clear();
-            return Err(campaign_error(&report, broken));
+            return Err(campaign_error(report, broken));
         }
-        if named
-            && !json
-            && let Some(story) = passing_story
-        {
-            print_line(format!("\n{}", story.join("\n")))?;
+        if let Some(trace) = passing_trace.filter(|_| is_named) {
+            self.results.print(format!("\n{}", trace.join("\n")))?;
         }
 
-        // `report_failures` adds to the output of this JUnit case.
-        outputs.cases.push(junit::Case {
+        let code = if shard.is_some() { of_shard } else { of_scenario }(report, is_named);
+        let mut case = junit::Case {
             name: scenario.name(),
-            problem: (exit_code(&report, named) != exit::HOLDS).then(|| report.verdict()),
+            problem: (code != exit::HOLDS).then(|| report.verdict()),
             output: String::new(),
             time: report.elapsed,
-        });
-        let case = if arguments.shrink { None } else { failure };
-        let found = Found { report: &report, budget: &budget, drafts: &drafts, case };
-        let saved = report_failures(scenario, found, arguments, self.stop, outputs)?;
+        };
+        let failures = Failures { subject, budget, report };
+        let failure = failure.filter(|_| !arguments.shrink);
+        let saved = self.report_failures(scenario, &failures, &drafts, failure, &mut case.output);
+        case.output += &details;
+        self.results.suite.cases.push(case);
+        let saved = saved?;
 
         // The statistics follow the failures, which matter more to a reader.
-        self.report_statistics(&report, &details, is_shard, outputs)?;
+        if shard.is_none() && (is_named || !is_expected(report)) {
+            let gap = if report.findings.is_empty() { "" } else { "\n" };
+            self.results.print(wrap(&format!("{gap}{details}")))?;
+        }
+        let totals = self.engine.map(|engine| engine.totals()).unwrap_or_default();
+        if !totals.is_empty() {
+            self.results.print(wrap(&text::totals(&totals)))?;
+        }
         if report.verdict().holds() && arguments.mutant.is_none() {
             repros::warn_about_open(scenario, self.engine);
         }
 
         self.summary.is_focused |= focus.is_some();
-        self.summary.add(scenario.shape().expected, &report, saved.as_deref());
-        if let Some(pages) = &mut outputs.pages {
-            pages.add_scenario(&report);
+        self.summary.add(scenario.shape().expected, report, saved.as_deref());
+        if let Some(pages) = &mut self.pages {
+            pages.add_scenario(report);
         }
         for ignored in &report.known {
             self.unmatched.retain(|pattern| !signature::matches_pattern(&ignored.anomaly, pattern));
         }
-        Ok(if is_shard { shard_exit_code(&report, named) } else { exit_code(&report, named) })
+        Ok(code)
     }
 
-    /// Runs the case of `--seed`, merges the shards' results, or runs a campaign or one shard.
+    /// Runs the cases that the flags select, and shows their progress.
     fn search(
         &self,
-        scenario: &dyn AnyScenario,
+        subject: &OnEngine<'_>,
         budget: &Budget,
         drafts: &Drafts,
-    ) -> Result<Searched, Failure> {
+    ) -> Result<Found, Failure> {
         let arguments = self.arguments;
-        if let Some(seed) = arguments.seed {
-            let rerun = scenario.rerun(seed, budget).map_err(Failure::usage)?;
-            return Ok(Searched {
-                passing_story: rerun.exhibit.is_none().then_some(rerun.story),
-                failure: rerun.exhibit,
-                ..Searched::new(rerun.report)
-            });
-        }
-
-        if let Some(shard_results) = &arguments.shard_results
-            && let Some(report) = shard_results.report(scenario, budget)
-        {
-            return Ok(Searched::new(report));
-        }
+        let name = subject.scenario.name();
+        let (scope, cases) = match (arguments.seed, &arguments.shard_results, arguments.shard) {
+            (Some(seed), ..) => (Scope::Seed(seed), 1),
+            (_, Some(shards), _) => (Scope::Merge(shards.of(&name)), 0),
+            (.., Some(shard)) => (Scope::Shard(shard), budget.seeds / u64::from(shard.of())),
+            _ => (Scope::Whole, budget.seeds),
+        };
 
         // `Drafts` saves failing cases, unshrunk, while the search is still running. A search of
         // all scenarios uses it only where no failure is expected.
         let expects_failure =
-            arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
+            arguments.mutant.is_some() || subject.scenario.shape().expected != Expected::Holds;
         let drafts = (arguments.names_scenarios() || !expects_failure).then_some(drafts);
-
-        let shard_count = arguments.shard.map_or(1, |shard| u64::from(shard.of()));
-        let seeds = budget.seeds / shard_count;
-        Ok(progress::track_campaign(&scenario.name(), seeds, self.stop, drafts, |progress| {
-            let Some(shard) = arguments.shard else {
-                return Searched::new(scenario.explore(budget, progress));
-            };
-            let (share, report) = explorer::explore_shard(scenario, budget, shard, progress);
-            Searched { share: Some(share), ..Searched::new(report) }
-        }))
+        let search = |progress: &_| test_runner::search(subject, budget, &scope, progress);
+        progress::track_campaign(&name, cases, self.stop, drafts, search).map_err(Failure::usage)
     }
 
-    /// Prints a campaign's details and the engine's totals, and adds the details to its JUnit case.
-    fn report_statistics(
-        &self,
+    /// Writes a campaign's JSON line and its row of the table. `shard` is the result for `merge`.
+    fn write_row(
+        &mut self,
         report: &Report,
-        details: &str,
-        is_shard: bool,
-        outputs: &mut Outputs<'_>,
+        shard: Option<&str>,
+        focus: Option<Focus>,
+        missed: Faults,
     ) -> Result<(), Failure> {
-        let json = self.arguments.output.json;
-        if !json && !is_shard && (self.arguments.names_scenarios() || !is_expected(report)) {
-            let gap = if report.findings.is_empty() { "" } else { "\n" };
-            print_line(wrap(&format!("{gap}{details}")))?;
-        }
-        if let Some(case) = outputs.cases.last_mut() {
-            case.output += details;
+        if let Some(shard) = shard {
+            let share = serde_json::from_str(shard).expect("a scenario's shard is a `Share`");
+            let result = ScenarioResult { scenario: report.scenario.clone(), share };
+            self.results.write_line(&result.to_line(&self.arguments.to_words()))?;
+            return self.results.print(self.table.shard_row(report, missed));
         }
 
-        let totals = self.engine.map(|engine| engine.totals()).unwrap_or_default();
-        if !json && !totals.is_empty() {
-            print_line(wrap(&text::totals(&totals)))?;
+        let mut line = json::report(report, is_expected(report));
+        line["not_exercised"] = missed.iter().map(FaultKind::name).collect();
+        if let Some(focus) = focus {
+            line["focus"] = focus.to_string().into();
         }
-        Ok(())
+        self.results.write_line(&line)?;
+        self.results.print(self.table.row(report, missed))
     }
 }
 
@@ -270,30 +249,4 @@ fn settle_focus(focus: Focus, report: &mut Report) -> String {
         report.findings.extend(others.into_iter().next());
     }
     text
-}
-
-/// Returns a campaign's exit code. If the user named no scenario, the expected verdict counts as
-/// success, even if it is a violation.
-fn exit_code(report: &Report, named: bool) -> u8 {
-    match report.verdict() {
-        _ if !named && is_expected(report) => exit::HOLDS,
-        Verdict::Violated(_) => exit::VIOLATED,
-        Verdict::Unknown(_) => exit::UNKNOWN,
-        Verdict::Holds if named => exit::HOLDS,
-        // The search missed the bug in a scenario that is known to be broken, so its verdicts on
-        // other scenarios are in doubt too.
-        Verdict::Holds => exit::UNKNOWN,
-    }
-}
-
-/// Returns a shard's exit code. Missing a coverage mark or an expected bug is no error, because
-/// another shard may reach it. A case without a verdict makes the whole campaign unknown.
-fn shard_exit_code(report: &Report, named: bool) -> u8 {
-    match report.verdict() {
-        Verdict::Violated(_) if named || !is_expected(report) => exit::VIOLATED,
-        _ if report.interrupted || report.unknown > 0 && report.findings.is_empty() => {
-            exit::UNKNOWN
-        }
-        _ => exit::HOLDS,
-    }
 }

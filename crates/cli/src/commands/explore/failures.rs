@@ -1,27 +1,14 @@
-//! Shrinks, saves and reports the failures that a campaign of `tribunal explore` has found.
+//! Reports the failures that a campaign of `tribunal explore` has found.
 
-use super::{Arguments, Outputs, campaign_error};
+use super::{Campaigns, campaign_error};
 use crate::exit::Failure;
-use crate::report::json;
-use crate::report::text::{self, is_expected};
-use crate::terminal::print::print_line;
+use crate::report::failure;
 use crate::terminal::progress;
-use explorer::subject::OnEngine;
-use explorer::{
-    AnyScenario, Budget, Counterexample, Drafts, Effort, Finding, Report, SeedToken, repro,
-};
+use explorer::{AnyScenario, Counterexample, Drafts, Effort, Finding, SeedToken, repro};
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use test_runner::exit::is_expected;
+use test_runner::report::json;
 use test_runner::{Failures, SavedFailure};
-
-/// A campaign's findings, and the context needed to shrink and save them.
-pub(super) struct Found<'a> {
-    pub(super) report: &'a Report,
-    pub(super) budget: &'a Budget,
-    pub(super) drafts: &'a Drafts,
-    /// With `--seed`, the failure of that one run. It is kept so that the case does not run again.
-    pub(super) case: Option<Counterexample>,
-}
 
 /// Adds `--no-focus` to a saved case's `origin`, the flags that rerun it, if `--seed` is the only
 /// flag there.
@@ -32,102 +19,83 @@ fn without_focus(mut case: Counterexample) -> Counterexample {
     case
 }
 
-/// Saves one case for each signature, and shrinks and prints the first few. Returns the first file.
-pub(super) fn report_failures(
-    scenario: &dyn AnyScenario,
-    Found { report, budget, drafts, mut case }: Found<'_>,
-    arguments: &Arguments,
-    stop: &AtomicBool,
-    outputs: &mut Outputs<'_>,
-) -> Result<Option<PathBuf>, Failure> {
-    let subject = &OnEngine { scenario, narrow: budget.narrow.clone() };
-    let failures = Failures { subject, budget, report };
-
-    let mut explain = |finding: &_| match case.take() {
-        Some(case) => Ok(Some(case)),
-        None if arguments.output.no_shrink => failures.explain(finding, None),
-        None => {
-            let effort = &Effort::default();
-            let shrink = || failures.explain(finding, Some(effort));
-            progress::track_shrinking(&report.scenario, stop, effort, shrink)
-        }
-    };
-
-    // A focus limits the search of a known-bad protocol to one flaw. If this search ran without the
-    // scenario's focus, the command that reruns a failure must too.
-    let is_lifted = scenario.erased().focus().is_some() && arguments.focus(scenario).is_none();
-    let adjust = |case| if is_lifted { without_focus(case) } else { case };
-    let prepare = |finding: &_| explain(finding).map(|case| case.map(adjust));
-
-    let mut first = None;
-    for (Finding { seed, anomaly, .. }, failure) in failures.save_each(drafts, prepare) {
-        let failure = match failure {
-            Ok(Some(failure)) => failure,
-            Ok(None) if arguments.output.json => continue,
-            Ok(None) => {
-                print_line(format!(
-                    "  seed {seed} failed once, but not on a second run: {anomaly}"
-                ))?;
-                continue;
-            }
-            Err(broken) => {
-                drafts.clear();
-                return Err(campaign_error(report, &broken));
+impl Campaigns<'_> {
+    /// Saves one case for each signature, and shrinks and prints the first few. Adds those to
+    /// `junit`, and returns the first file. `ready` is a failure that need not run again.
+    pub(super) fn report_failures(
+        &mut self,
+        scenario: &dyn AnyScenario,
+        failures: &Failures<'_>,
+        drafts: &Drafts,
+        mut ready: Option<Counterexample>,
+        junit: &mut String,
+    ) -> Result<Option<PathBuf>, Failure> {
+        let Self { arguments, stop, .. } = *self;
+        let report = failures.report;
+        let mut explain = |finding: &_| match ready.take() {
+            Some(case) => Ok(Some(case)),
+            None if arguments.output.no_shrink => failures.explain(finding, None),
+            None => {
+                let effort = &Effort::default();
+                let shrink = || failures.explain(finding, Some(effort));
+                progress::track_shrinking(&report.scenario, stop, effort, shrink)
             }
         };
-        let saved = report_failure(scenario, report, failure, arguments, outputs)?;
-        first = first.or(saved);
+
+        // A focus limits the search of a known-bad protocol to one flaw. If this search ran without
+        // the scenario's focus, the command that reruns a failure must too.
+        let is_lifted = scenario.erased().focus().is_some() && arguments.focus(scenario).is_none();
+        let adjust = |case| if is_lifted { without_focus(case) } else { case };
+        let prepare = |finding: &_| explain(finding).map(|case| case.map(adjust));
+
+        let mut first = None;
+        for (Finding { seed, anomaly, .. }, saved) in failures.save_each(drafts, prepare) {
+            let saved = saved.inspect_err(|_| drafts.clear());
+            match saved.map_err(|broken| campaign_error(report, &broken))? {
+                Some(saved) => {
+                    let path = self.report_failure(scenario, saved, is_expected(report), junit)?;
+                    first = first.or(path);
+                }
+                None => self.results.print(format!(
+                    "  seed {seed} failed once, but not on a second run: {anomaly}"
+                ))?,
+            }
+        }
+
+        drafts.clear();
+        Ok(first)
     }
 
-    drafts.clear();
-    Ok(first)
-}
+    /// Writes one failure to each output. Returns its file, if it could be saved.
+    fn report_failure(
+        &mut self,
+        scenario: &dyn AnyScenario,
+        SavedFailure { case, path: saved, is_minor }: SavedFailure,
+        is_expected: bool,
+        junit: &mut String,
+    ) -> Result<Option<PathBuf>, Failure> {
+        let path = saved.as_deref().ok();
+        self.results.write_line(&json::failure(&failure::describe(&case, path, None)))?;
 
-/// Writes one failure to each output. Returns its file, if it could be saved.
-fn report_failure(
-    scenario: &dyn AnyScenario,
-    report: &Report,
-    SavedFailure { case, path: saved, is_minor }: SavedFailure,
-    arguments: &Arguments,
-    outputs: &mut Outputs<'_>,
-) -> Result<Option<PathBuf>, Failure> {
-    let path = saved.as_deref().ok();
-    // A protocol's scenario has no `tribunal.toml`.
-    let system = None;
-    outputs.results.write_line(&json::failure_json(&case, path, system))?;
-
-    // A minor failure comes after the first few, and was saved without shrinking.
-    if !is_minor {
-        if let Some(last) = outputs.cases.last_mut() {
-            last.output += &format!("{}\n", text::failure(&case, path, system));
+        let section =
+            if is_minor { failure::short(&case, path) } else { failure::full(&case, path, None) };
+        if !is_minor {
+            *junit += &format!("{section}\n\n");
+            // A page that cannot be written is reported at the end, and does not stop the run.
+            if let Some(pages) = &mut self.pages
+                && let Err(error) = pages.add_failure(scenario, &case, path)
+            {
+                self.results.defer_error(error);
+            }
         }
-        // A page that cannot be written is reported at the end, and does not stop the run.
-        if let Some(pages) = &mut outputs.pages
-            && let Err(error) = pages.add_failure(scenario, &case, path)
-        {
-            outputs.results.defer_error(error);
-        }
-    }
 
-    if !arguments.output.json {
-        if arguments.names_scenarios() || !is_expected(report) {
-            print_line("")?;
-            print_line(match is_minor {
-                true => text::short_failure(&case, path),
-                false => text::failure(&case, path, system),
-            })?;
+        if self.arguments.names_scenarios() || !is_expected {
+            self.results.print(format!("\n{section}\n"))?;
         }
         // Print the repro's text if saving failed, or if the file will be lost with the CI machine.
-        if saved.is_err() || (repro::in_ci() && !is_expected(report)) {
-            print_line(&case.repro)?;
+        if saved.is_err() || (repro::in_ci() && !is_expected) {
+            self.results.print(&case.repro)?;
         }
-    }
-
-    match saved {
-        Ok(path) => Ok(Some(path)),
-        Err(error) => {
-            outputs.results.defer_error(error.into());
-            Ok(None)
-        }
+        Ok(saved.map_err(|error| self.results.defer_error(error.into())).ok())
     }
 }

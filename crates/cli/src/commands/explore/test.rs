@@ -3,17 +3,14 @@
 use super::Arguments;
 use crate::commands::values::fault_list;
 use crate::exit::{self, Failure, worse};
-use crate::report::results::Results;
-use crate::report::{junit, searched};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{repros, tests};
 use crate::terminal::{paste, progress};
 use explorer::subject::Error;
 use explorer::unclaimed;
-use process_pool::test_program::{Search, TestProgram};
+use process_pool::test_program::Search;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 
 /// Returns the current package if the user has named only its tests: each name has the form
 /// `FILE::TEST`, the package has that test program, and no scenario has that name.
@@ -44,7 +41,6 @@ pub(super) fn with_hint(unknown: Failure, name: &str) -> Failure {
 }
 
 /// Builds and searches each named test, and returns the worst exit code.
-#[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
 pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> {
     let search = settings(arguments)?;
     let find = |name: &String| {
@@ -52,34 +48,30 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
         tests::build(package, name, &[], Failure::usage(missing))
     };
     let tests: Vec<_> = arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?;
-    let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;
     let stop = progress::stop_on_interrupt()?;
-    let mut code = exit::HOLDS;
-    let mut cases = Vec::new();
-    for (index, test) in tests.iter().enumerate() {
-        let started = Instant::now();
-        let rerun = arguments
-            .faults
-            .map(|faults| paste::line(&["explore", &test.name, "--faults", &fault_list(faults)]));
-        let test =
-            TestProgram { outputs: results.outputs(search.repros.as_deref()), ..test.clone() };
-        let searched = match stop.load(Ordering::Relaxed) {
-            true => Err(Error::Interrupted),
-            false => test.search(Search { rerun, ..search.clone() }, &stop),
-        };
-        let result = searched.as_ref().map_err(Error::to_string);
-        cases.push(junit::Case::of_test(&test.name, result, started.elapsed()));
-        let written = junit::write(arguments.output.junit.as_deref(), &cases);
-        written.unwrap_or_else(|error| results.defer_error(error));
-        if let Err(Error::Interrupted) = searched {
-            results.report_not_run(arguments.scenarios[index..].to_vec())?;
-            code = worse(code, exit::UNKNOWN);
-            break;
+
+    arguments.output.during(|results| {
+        let mut code = exit::HOLDS;
+        for (index, mut test) in tests.into_iter().enumerate() {
+            let rerun =
+                |faults| paste::line(&["explore", &test.name, "--faults", &fault_list(faults)]);
+            let search = Search { rerun: arguments.faults.map(rerun), ..search.clone() };
+            test.outputs = results.outputs(search.repros.as_deref());
+
+            let searched = results.record(&test.name, |_| match stop.load(Ordering::Relaxed) {
+                true => Err(Error::Interrupted),
+                false => test.search(search, &stop),
+            });
+            if let Err(Error::Interrupted) = searched {
+                results.report_not_run(arguments.scenarios[index..].to_vec())?;
+                return Ok(worse(code, exit::UNKNOWN));
+            }
+            let searched = searched?;
+            results.report(&searched, None)?;
+            code = worse(code, exit::of_test(&searched));
         }
-        code =
-            worse(code, searched::report(&searched?, &mut results, arguments.output.json, None)?);
-    }
-    results.close().map(|()| code)
+        Ok(code)
+    })
 }
 
 /// Converts the flags, and refuses those that a test sets in its source.

@@ -8,6 +8,7 @@ use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use explorer::AnyScenario;
 use explorer::engines::real::{self, Error, FileError, Process, StartError, Terms};
+use explorer::field;
 use node::NodeId;
 use std::ffi::OsString;
 use std::io;
@@ -133,8 +134,9 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             print_line(format!("{} is up; Ctrl-C stops it", arguments.scenario))?;
             let (name, directory) = (arguments.scenario.as_str(), data.to_string_lossy());
             let example = real::example(scenario, &file)?;
-            print_line(format!(
-                "  ask      {}",
+            print_line(field!(
+                "ask",
+                "{}",
                 paste::line(&["ask", name, &example, "--data", &directory])
             ))?;
         }

@@ -6,16 +6,15 @@
 //! tests which use Tribunal themselves. Such a test *declines* to run inside another simulation,
 //! and is then run *natively*, as an ordinary process.
 
-use super::{Arguments, rerun};
+use super::{Arguments, hide_outputs, rerun};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
-use crate::report::{json, junit, searched};
 use crate::resolve::command::{DEADLINE, Program, Subject, cargo, notes};
-use crate::terminal::print::{note, print_line};
+use crate::terminal::print::note;
 use crate::terminal::{paste, progress};
 use explorer::story::plural;
 use explorer::subject::Error;
-use explorer::{SeedToken, Verdict, repro};
+use explorer::{SeedToken, Verdict, field, repro};
 use process_pool::test_program::{Search, Searched, Typed};
 use std::num::NonZero;
 use std::process::Command;
@@ -23,16 +22,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use test_runner::nested::DECLINED;
+use test_runner::report::{self, Saved, Section, json, junit};
 
 /// The seed of the run that shows the output of a test that passes.
 const SHOWN_SEED: &str = "0x1";
 
 /// The campaigns of one command.
 pub(super) struct Campaigns<'a> {
-    flags: &'a Arguments,
+    pub(super) flags: &'a Arguments,
     search: Search,
-    results: Results,
-    suite: junit::Suite,
+    pub(super) results: &'a mut Results,
     /// The real time that one case of the current subject may take.
     deadline: Duration,
     stop: Arc<AtomicBool>,
@@ -54,8 +53,13 @@ pub(super) struct Ended {
     pub(super) text: String,
 }
 
-impl<'a> Campaigns<'a> {
-    pub(super) fn new(flags: &'a Arguments, program: &Program) -> Result<Self, Failure> {
+impl Campaigns<'_> {
+    /// Opens the outputs, passes the campaigns to `work`, and returns their exit code.
+    pub(super) fn during(
+        flags: &Arguments,
+        program: &Program,
+        work: impl FnOnce(&mut Campaigns<'_>) -> Result<(), Failure>,
+    ) -> Result<u8, Failure> {
         test_runner::overrides::check().map_err(Failure::usage)?;
         let mut search = flags.search(&flags.file)?;
         if search.seed.is_none()
@@ -71,27 +75,24 @@ impl<'a> Campaigns<'a> {
             search.jobs.get_or_insert(NonZero::<usize>::MIN);
         }
 
-        let is_runner = program.target.is_some() || cargo::is_doctest(&program.path);
-        let name = match std::env::var_os("CARGO_PKG_NAME") {
-            _ if !is_runner => junit::SUITE.to_owned(),
-            Some(package) => format!("{}::{}", package.display(), program.name()),
-            None => program.name(),
-        };
-        let suite = junit::Suite {
-            name,
-            invocation: if is_runner { cargo::invocation_id() } else { None },
-            cases: Vec::new(),
-        };
-
-        Ok(Self {
-            flags,
-            search,
-            results: Results::open(flags.json, flags.out.as_deref())?,
-            suite,
-            deadline: flags.deadline.unwrap_or(DEADLINE),
-            stop: progress::stop_on_interrupt()?,
-            shows_output: false,
-            code: exit::HOLDS,
+        flags.during(|results| {
+            if program.target.is_some() || cargo::is_doctest(&program.path) {
+                results.suite.invocation = cargo::invocation_id();
+                results.suite.name = Some(match std::env::var_os("CARGO_PKG_NAME") {
+                    Some(package) => format!("{}::{}", package.display(), program.name()),
+                    None => program.name(),
+                });
+            }
+            let mut campaigns = Campaigns {
+                flags,
+                search,
+                results,
+                deadline: flags.deadline.unwrap_or(DEADLINE),
+                stop: progress::stop_on_interrupt()?,
+                shows_output: false,
+                code: exit::HOLDS,
+            };
+            work(&mut campaigns).map(|()| campaigns.code)
         })
     }
 
@@ -99,29 +100,12 @@ impl<'a> Campaigns<'a> {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Prints text, unless standard output is for JSON.
-    pub(super) fn print(&self, text: &str) -> Result<(), Failure> {
-        if self.flags.json { Ok(()) } else { print_line(text) }
-    }
-
     /// Runs a command's only subject, prints its report, and returns the exit code.
-    pub(super) fn run_only(mut self, subject: &Subject<'_>) -> Result<u8, Failure> {
-        let ended = self.run(subject)?;
-        self.print(&ended.text)?;
-        self.finish(Vec::new())
-    }
-
-    /// Completes the files with the results, and returns the exit code.
-    pub(super) fn finish(mut self, not_run: Vec<String>) -> Result<u8, Failure> {
-        if !not_run.is_empty() {
-            self.results.report_not_run(not_run)?;
-            self.code = exit::worse(self.code, exit::UNKNOWN);
-        }
-
-        let written = self.flags.junit.as_deref().map_or(Ok(()), |path| self.suite.write(path));
-        self.results.close()?;
-        written?;
-        Ok(self.code)
+    pub(super) fn run_only(flags: &Arguments, subject: &Subject<'_>) -> Result<u8, Failure> {
+        Self::during(flags, subject.program, |campaigns| {
+            let ended = campaigns.run(subject)?;
+            campaigns.results.print(ended.text)
+        })
     }
 
     /// Runs the last subject, which has all `tests` in one process. The deadline of a case is
@@ -148,18 +132,22 @@ impl<'a> Campaigns<'a> {
         };
 
         let ended = match searched {
-            Ok(searched) if has_declined(subject, &searched) => {
-                self.report_without_cases(subject, run_natively(subject)?)?
-            }
+            Ok(searched) if has_declined(subject, &searched) => self.run_natively(subject)?,
             Ok(searched) => self.report(subject, searched, &typed)?,
             // An unsupported flag would fail every test, so stop now. Any other error is reported
             // for this test only, and the remaining tests still run.
             Err(error @ Error::Unsupported(_)) => return Err(error.into()),
-            Err(error) => self.report_without_cases(subject, Ended::of_error(subject, error))?,
+            Err(error) => {
+                let Failure { code, message } = error.into();
+                let verdict = Verdict::Unknown(message);
+                self.results.write_line(&json::without_cases(&subject.name(), &verdict))?;
+                let text = Section::new(&subject.title(), &verdict).to_string();
+                Ended { code, verdict, is_simulated: true, summary: "UNKNOWN".to_owned(), text }
+            }
         };
 
         self.code = exit::worse(self.code, ended.code);
-        self.suite.cases.push(junit::Case {
+        self.results.suite.cases.push(junit::Case {
             name: subject.title(),
             problem: (ended.code != exit::HOLDS).then(|| ended.verdict.clone()),
             output: ended.text.clone(),
@@ -172,7 +160,7 @@ impl<'a> Campaigns<'a> {
     /// test runs once more with a single seed to show it.
     fn search(&self, subject: &Subject<'_>, search: &Search) -> Result<Searched, Error> {
         let mut test = subject.open(self.deadline);
-        self.flags.hide_outputs(&mut test, &self.results, search);
+        hide_outputs(&mut test, self.results, search);
 
         let searched = test.search(search.clone(), &self.stop)?;
         if self.shows_output && searched.passes && search.seed.is_none() && !self.is_stopped() {
@@ -199,10 +187,9 @@ impl<'a> Campaigns<'a> {
 
         let mut searched = self.search(subject, &search)?;
         if let Some((case, saved)) = &mut searched.failure {
-            let mut lines = vec![case.headline_as(&subject.title())];
-            lines.extend(rerun::of_case(typed, case).map(|line| format!("  rerun    {line}")));
-            lines.extend(case.story.iter().cloned());
-            searched.text = lines.join("\n");
+            let mut section = Section::of_case(&subject.title(), case);
+            section.lead.extend(rerun::of_case(typed, case).map(|line| field!("rerun", "{line}")));
+            searched.text = section.to_string();
             *saved = None;
         }
         Ok(searched)
@@ -217,11 +204,14 @@ impl<'a> Campaigns<'a> {
     ) -> Result<Ended, Failure> {
         self.results.write_line(&searched.json)?;
         if let Some((case, saved)) = &searched.failure {
-            let mut line = json::failure_json(case, saved.as_deref(), None);
-            let path = saved.as_ref().map(|path| paste::quote(&path.to_string_lossy()));
-            line["rerun"] = rerun::of_case(typed, case).into();
-            line["replay"] = path.map(|path| format!("{} replay {path}", typed.program)).into();
-            self.results.write_line(&line)?;
+            let saved = saved.as_ref().map(|path| path.display().to_string()).map(|path| Saved {
+                replay: format!("{} replay {}", typed.program, paste::quote(&path)),
+                is_known: false,
+                path,
+            });
+            let rerun = rerun::of_case(typed, case);
+            let failure = report::Failure { title: subject.title(), case, rerun, saved };
+            self.results.write_line(&json::failure(&failure))?;
         }
 
         if has_saved_case(subject, &searched)
@@ -230,7 +220,7 @@ impl<'a> Campaigns<'a> {
             note!("warning: `replay` may not find this command: {}", failure.message);
         }
 
-        let code = searched::exit_code(&searched);
+        let code = exit::of_test(&searched);
         let cases = searched.json["cases"].as_u64().unwrap_or_default();
         let summary = match (code, &searched.verdict) {
             (exit::HOLDS, _) => {
@@ -252,21 +242,24 @@ impl<'a> Campaigns<'a> {
         Ok(Ended { code, summary, verdict: searched.verdict, is_simulated: true, text })
     }
 
-    /// Writes the JSON line of a subject that has run natively, or not at all.
-    fn report_without_cases(
-        &mut self,
-        subject: &Subject<'_>,
-        ended: Ended,
-    ) -> Result<Ended, Failure> {
-        let mut line = serde_json::json!({
-            "version": json::JSON_VERSION, "kind": "report", "scenario": subject.name(),
-            "cases": 0, "verdict": explorer::json::verdict(&ended.verdict),
-        });
-        if let Verdict::Unknown(why) = &ended.verdict {
-            line["undecided_reason"] = why.clone().into();
-        }
-        self.results.write_line(&line)?;
-        Ok(ended)
+    /// Runs a test that uses Tribunal itself, as cargo would without a runner.
+    fn run_natively(&mut self, subject: &Subject<'_>) -> Result<Ended, Failure> {
+        let program = &subject.program.path;
+        let output = Command::new(program).args(&subject.arguments).output();
+        let output = output.map_err(|error| Failure::io(program, &error))?;
+
+        let (verdict, result) = match output.status.success() {
+            true => (Verdict::Holds, "ok"),
+            false => (Verdict::violated("test", "exit", output.status.to_string()), "FAILED"),
+        };
+        self.results.write_line(&json::without_cases(&subject.name(), &verdict))?;
+        Ok(Ended {
+            code: exit::of(&verdict),
+            verdict,
+            is_simulated: false,
+            summary: format!("{result} (runs its own simulations)"),
+            text: String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        })
     }
 }
 
@@ -279,15 +272,6 @@ fn describe_plan(plan: &serde_json::Value) -> Option<String> {
     let places =
         if plan["has_unseen_accesses"] == true { " at locks and atomic updates" } else { "" };
     Some(format!(", all schedules with up to {most}{places}{left_out}"))
-}
-
-impl Ended {
-    fn of_error(subject: &Subject<'_>, error: Error) -> Self {
-        let Failure { code, message } = error.into();
-        let verdict = Verdict::Unknown(message);
-        let text = format!("{}   {verdict}", subject.title());
-        Self { code, verdict, is_simulated: true, summary: "UNKNOWN".to_owned(), text }
-    }
 }
 
 /// Returns whether a subject has a saved case that `replay` must be able to find: a new failure, or
@@ -305,33 +289,4 @@ fn has_declined(subject: &Subject<'_>, searched: &Searched) -> bool {
     let is_rust = subject.test.is_some() && !subject.is_together()
         || cargo::is_doctest(&subject.program.path);
     is_rust && matches!(&searched.verdict, Verdict::Unknown(why) if why.contains(DECLINED))
-}
-
-/// Runs a test that uses Tribunal itself, as cargo would without a runner.
-fn run_natively(subject: &Subject<'_>) -> Result<Ended, Failure> {
-    let program = &subject.program.path;
-    let output = Command::new(program).args(&subject.arguments).output();
-    let output = output.map_err(|error| Failure::io(program, &error))?;
-
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    let summary = |result| format!("{result} (runs its own simulations)");
-    if output.status.success() {
-        return Ok(Ended {
-            code: exit::HOLDS,
-            verdict: Verdict::Holds,
-            is_simulated: false,
-            summary: summary("ok"),
-            text,
-        });
-    }
-
-    let verdict =
-        Verdict::Violated(explorer::Anomaly::new("test", "exit", output.status.to_string()));
-    Ok(Ended {
-        code: exit::VIOLATED,
-        verdict,
-        is_simulated: false,
-        summary: summary("FAILED"),
-        text,
-    })
 }

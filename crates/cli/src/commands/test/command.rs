@@ -9,6 +9,7 @@ use crate::resolve::command::libtest::{self, Test, has_any};
 use crate::resolve::command::{Program, Subject, cargo};
 use crate::resolve::rebuild;
 use crate::terminal::print::note;
+use explorer::field;
 use explorer::story::plural;
 use std::ffi::{OsStr, OsString};
 use std::process::Command;
@@ -19,9 +20,8 @@ const NO_TEST: [&str; 4] = ["--list", "--help", "-h", "--bench"];
 const SHOW_OUTPUT: [&str; 3] = ["--nocapture", "--no-capture", "--show-output"];
 /// The status of a test program with a failed test. Cargo reports any other as an abnormal exit.
 const TEST_FAILED: u8 = 101;
-const TOGETHER_HINT: &str = "  note     each of these tests passes alone. If they are not meant to \
-                             share a process, pass `--test-threads=1` to them, or `--alone` to \
-                             the runner";
+const TOGETHER_HINT: &str = "each of these tests passes alone. If they are not meant to share a \
+    process, pass `--test-threads=1` to them, or `--alone` to the runner";
 
 pub(super) fn run(flags: &Arguments, name: &OsStr, arguments: &[OsString]) -> Result<u8, Failure> {
     let program = &Program::find(name)?;
@@ -52,7 +52,7 @@ fn run_program(
     }
 
     if let Some(test) = Test::of_nextest(arguments).filter(|_| program.target.is_some()) {
-        return Campaigns::new(flags, program)?.run_only(&test.subject(program));
+        return Campaigns::run_only(flags, &test.subject(program));
     }
 
     // Merged doctests contain libtest, but ignore their arguments.
@@ -62,7 +62,9 @@ fn run_program(
         return run_natively();
     }
     if is_libtest {
-        return run_each(flags, program, arguments);
+        let tests = libtest::list(program, arguments, &[])?;
+        let run = |campaigns: &mut Campaigns<'_>| run_each(campaigns, program, arguments, &tests);
+        return Campaigns::during(flags, program, run);
     }
 
     // Other arguments have other saved cases, but `cargo test -q` must run the same ones.
@@ -70,28 +72,31 @@ fn run_program(
     if program.target.is_some() {
         arguments.retain(|word| word != "--quiet" && !SHOW_OUTPUT.iter().any(|flag| word == flag));
     }
-    Campaigns::new(flags, program)?.run_only(&Subject { program, arguments, test: None })
+    Campaigns::run_only(flags, &Subject { program, arguments, test: None })
 }
 
 /// Runs a campaign for each test that libtest's arguments select, and reports as libtest does.
-fn run_each(flags: &Arguments, program: &Program, arguments: &[OsString]) -> Result<u8, Failure> {
-    let tests = libtest::list(program, arguments, &[])?;
+fn run_each(
+    campaigns: &mut Campaigns<'_>,
+    program: &Program,
+    arguments: &[OsString],
+    tests: &[Test],
+) -> Result<(), Failure> {
     let runs_ignored = has_any(arguments, &["--ignored", "--include-ignored"]);
-    let mut campaigns = Campaigns::new(flags, program)?;
     campaigns.shows_output = has_any(arguments, &SHOW_OUTPUT);
-    campaigns.print(&format!("\nrunning {} under Tribunal", plural(tests.len(), "test")))?;
+    campaigns.results.print(format!("\nrunning {} under Tribunal", plural(tests.len(), "test")))?;
 
     let mut tally = Tally::default();
     let mut simulated = Vec::new();
-    for test in &tests {
+    for test in tests {
         if test.is_ignored && !runs_ignored {
             tally.ignored += 1;
-            campaigns.print(&format!("test {} ... ignored", test.name))?;
+            campaigns.results.print(format!("test {} ... ignored", test.name))?;
         } else if campaigns.is_stopped() {
             tally.not_run.push(test.name.clone());
         } else {
             let ended = campaigns.run(&test.subject(program))?;
-            campaigns.print(&format!("test {} ... {}", test.name, ended.summary))?;
+            campaigns.results.print(format!("test {} ... {}", test.name, ended.summary))?;
             simulated.extend((ended.code == exit::HOLDS && ended.is_simulated).then_some(test));
             tally.add(&test.name, ended.code, ended.text);
         }
@@ -99,26 +104,31 @@ fn run_each(flags: &Arguments, program: &Program, arguments: &[OsString]) -> Res
 
     // Tests that share a static or a file disturb each other only in one process. One that fails
     // alone would hide that.
-    if simulated.len() > 1 && !flags.alone && !libtest::has_one_thread(arguments) {
+    if simulated.len() > 1 && !campaigns.flags.alone && !libtest::has_one_thread(arguments) {
         let subject = libtest::together(program, &simulated, &libtest::list(program, &[], &[])?);
         if campaigns.is_stopped() {
             tally.not_run.push(subject.title());
         } else {
             let ended = campaigns.run_together(&subject, simulated.len())?;
-            campaigns.print(&format!("test {} ... {}", subject.title(), ended.summary))?;
+            campaigns.results.print(format!("test {} ... {}", subject.title(), ended.summary))?;
             // The count of passed tests stays that of libtest.
             if ended.code != exit::HOLDS {
-                tally.add(&subject.title(), ended.code, format!("{}\n{TOGETHER_HINT}", ended.text));
+                let text = ended.text + &field!("note", "{TOGETHER_HINT}").below();
+                tally.add(&subject.title(), ended.code, text);
             }
         }
     }
 
-    campaigns.print(&tally.report())?;
+    campaigns.results.print(tally.report())?;
     // Cargo gives a filter to each test program, and most of them have no match.
     if tally.is_empty() && program.target.is_none() {
         campaigns.code = exit::UNKNOWN;
     }
-    campaigns.finish(tally.not_run)
+    if !tally.not_run.is_empty() {
+        campaigns.results.report_not_run(tally.not_run)?;
+        campaigns.code = exit::worse(campaigns.code, exit::UNKNOWN);
+    }
+    Ok(())
 }
 
 /// The results of a program's tests.

@@ -3,13 +3,14 @@
 use super::Fact;
 use super::rules::Campaign;
 use explorer::story::plural;
+use explorer::{Field, field};
 use serde_json::{Value, json};
 
 const COMPARED: Fact = Fact::Digests { are_compared: true };
 
 impl Campaign<'_> {
     /// Returns report lines that count the changes of members, the digests and the commands.
-    pub(crate) fn cluster_lines(&self) -> Vec<String> {
+    pub(crate) fn cluster_lines(&self) -> Vec<Field> {
         let all = plural(self.report.cases as usize, "case");
         let counted = [
             (Fact::Replaced, "replaced a member"),
@@ -18,23 +19,24 @@ impl Campaign<'_> {
         ];
 
         let reached = counted.iter().filter(|(fact, _)| self.totals.cases(fact) > 0);
-        let mut lines = Vec::from_iter(
-            reached.map(|(fact, what)| format!("  {what} in {} of {all}", self.totals.cases(fact))),
-        );
+        let mut lines = Vec::from_iter(reached.map(|(fact, what)| {
+            Field::plain(format!("  {what} in {} of {all}", self.totals.cases(fact)))
+        }));
         lines.extend(self.options.admin.iter().filter_map(|name| self.admin_line(name)));
         lines
     }
 
     /// Counts the runs of an `admin` command. The report has another line for any operation that
     /// has never succeeded.
-    fn admin_line(&self, name: &str) -> Option<String> {
+    fn admin_line(&self, name: &str) -> Option<Field> {
         match self.totals.operations.get(name) {
-            None => Some(format!(
-                "  not exercised   the command {name:?}: no case ran it amid the faults"
+            None => Some(field!(
+                "not exercised",
+                "the command {name:?}: no case ran it amid the faults"
             )),
             Some((_, 0, _)) => None,
             Some((runs, successes, _)) => {
-                Some(format!("  admin    {name:?} succeeded in {successes} of {runs} attempts"))
+                Some(field!("admin", "{name:?} succeeded in {successes} of {runs} attempts"))
             }
         }
     }

@@ -22,6 +22,7 @@
 use super::rules::{Campaign, Reason};
 use super::{Count, Fact};
 use explorer::story::plural;
+use explorer::{Field, field};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
@@ -167,7 +168,7 @@ impl Campaign<'_> {
     }
 
     /// Returns report lines that quote the most common outputs that were not counted.
-    pub(crate) fn uncounted_lines(&self) -> Vec<String> {
+    pub(crate) fn uncounted_lines(&self) -> Vec<Field> {
         let totals = self.uncounted();
 
         // Timeouts and errors far outnumber the outputs that may be successes, and would crowd them
@@ -183,17 +184,17 @@ impl Campaign<'_> {
         let mut lines = Vec::new();
         for total in &quoted {
             let times = plural(total.times as usize, "time");
-            lines.push(format!("  not counted   {times}: {}", total.quote()));
+            lines.push(field!("not counted", "{times}: {}", total.quote()));
         }
         if quoted.len() < totals.len() {
             let others = plural(totals.len() - quoted.len(), "other output");
-            lines.push(format!("  not counted   {others}, which --json lists"));
+            lines.push(field!("not counted", "{others}, which --json lists"));
         }
 
         let may_be_success =
             |total: &Total<'_>| total.output.has_ended_well && total.output.can_use_success_key();
         if totals.iter().any(may_be_success) {
-            lines.push(format!("  hint     if one of those is a success, {SUGGESTION}"));
+            lines.push(field!("hint", "if one of those is a success, {SUGGESTION}"));
         }
         lines
     }

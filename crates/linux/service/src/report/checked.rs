@@ -7,6 +7,7 @@ use crate::evidence::rules::Campaign;
 use crate::evidence::{Check, Count, Fact, Hit};
 use explorer::story::plural;
 use explorer::verbosity::details;
+use explorer::{Field, field};
 use world::parts::fault_word;
 
 /// A kind of fault after which some cases have checked nothing.
@@ -20,12 +21,10 @@ pub(super) struct UncheckedFault {
 
 impl Campaign<'_> {
     /// Returns report lines that say what the cases have checked, and what they have not.
-    pub(crate) fn checked(&self) -> Vec<String> {
-        let indent = |line: String| format!("  {line}");
-
+    pub(crate) fn checked(&self) -> Vec<Field> {
         let mut lines = Vec::from_iter(self.checks_line());
-        lines.extend(details(self.serial_results()).map(indent));
-        lines.extend(self.mask_lines().into_iter().map(indent));
+        lines.extend(details(self.serial_results()));
+        lines.extend(self.mask_lines());
         lines.extend(details(self.late_line()));
         lines.extend(self.failover_line());
         lines.extend(self.cluster_lines());
@@ -34,7 +33,7 @@ impl Campaign<'_> {
         lines.extend(self.saga_line());
         lines.extend(details(self.fault_period_line()));
         lines.extend(self.unchecked_lines());
-        lines.extend(self.open_doubts().map(|doubt| format!("  unchecked  {doubt}")));
+        lines.extend(self.open_doubts().map(|doubt| field!("unchecked", "{doubt}")));
 
         for (fact, count) in &self.totals.facts {
             lines.extend(self.caveat_line(fact, count.cases));
@@ -42,7 +41,7 @@ impl Campaign<'_> {
         if let Some(Count { cases, seed }) = self.totals.facts.get(&Fact::Undecided) {
             let all = self.cases_run();
             let cases = cases.saturating_sub(self.report.cases - all);
-            lines.push(format!("  unknown  {cases} of {all} cases, first seed {seed}"));
+            lines.push(field!("unknown", "{cases} of {all} cases, first seed {seed}"));
         }
         lines
     }
@@ -68,16 +67,16 @@ impl Campaign<'_> {
         checks
     }
 
-    fn checks_line(&self) -> Option<String> {
+    fn checks_line(&self) -> Option<Field> {
         let mut checks = Vec::new();
         for (what, cases) in self.checks() {
             checks.push(format!("{what} in {}", plural(cases as usize, "case")));
         }
-        (!checks.is_empty()).then(|| format!("  checked  {}", checks.join(", ")))
+        (!checks.is_empty()).then(|| field!("checked", "{}", checks.join(", ")))
     }
 
     /// Formats when the faults of a system have begun and ended, at the latest.
-    pub(super) fn fault_period_line(&self) -> Option<String> {
+    pub(super) fn fault_period_line(&self) -> Option<Field> {
         let Self { totals, options, .. } = self;
         if totals.last_fault == 0 || totals.faults_end == 0 || !options.client_kind.is_system() {
             return None;
@@ -85,8 +84,9 @@ impl Campaign<'_> {
 
         let last_s = totals.last_fault as f64 / 1e9;
         let end_s = totals.faults_end as f64 / 1e9;
-        Some(format!(
-            "  faults   began up to {last_s:.1} s into a case, and had ended by {end_s:.1} s; \
+        Some(field!(
+            "faults",
+            "began up to {last_s:.1} s into a case, and had ended by {end_s:.1} s; \
              `fault_period` sets that"
         ))
     }
@@ -105,11 +105,11 @@ impl Campaign<'_> {
     }
 
     /// Returns lines for the unchecked cases, and for the operations that have never succeeded.
-    fn unchecked_lines(&self) -> Vec<String> {
+    fn unchecked_lines(&self) -> Vec<Field> {
         let mut lines = Vec::new();
         if let Some((Count { cases, seed }, all)) = self.totals.unchecked(&None) {
             let why = self.commonest_cause();
-            lines.push(format!("  unchecked  {cases} of {all} cases, such as seed {seed}: {why}"));
+            lines.push(field!("unchecked", "{cases} of {all} cases, such as seed {seed}: {why}"));
         }
 
         let mut faults = Vec::new();
@@ -117,12 +117,12 @@ impl Campaign<'_> {
             faults.push(format!("{} {}/{cases}", fault_word(kind), unchecked.cases));
         }
         if !faults.is_empty() {
-            lines.push(format!("  unchecked  after a fault (cases): {}", faults.join(", ")));
+            lines.push(field!("unchecked", "after a fault (cases): {}", faults.join(", ")));
         }
 
         for (kind, (attempts, successes, _)) in &self.totals.operations {
             if *successes == 0 {
-                lines.push(format!("  unchecked  {kind:?} succeeded in 0 of {attempts} attempts"));
+                lines.push(field!("unchecked", "{kind:?} succeeded in 0 of {attempts} attempts"));
             }
         }
         lines
@@ -130,16 +130,17 @@ impl Campaign<'_> {
 
     /// Returns the line for a fact that limits what a pass shows, or `None` for other facts.
     /// `count` is the number of cases with the fact, and 0 if it occurred only in the setup.
-    fn caveat_line(&self, fact: &Fact, count: u64) -> Option<String> {
+    fn caveat_line(&self, fact: &Fact, count: u64) -> Option<Field> {
         let cases = plural(count as usize, "case");
         Some(match fact {
-            Fact::Note(text) => format!("  note     {text}"),
-            Fact::UnaskedRecovery => format!(
-                "  unchecked  recovery in {cases}: add a `final`, or read $TRIBUNAL_PLAN in the \
+            Fact::Note(text) => field!("note", "{text}"),
+            Fact::UnaskedRecovery => field!(
+                "unchecked",
+                "recovery in {cases}: add a `final`, or read $TRIBUNAL_PLAN in the \
                  client"
             ),
-            _ if count == 0 => format!("  assumed  in the setup: {}", fact.assumption()?),
-            _ => format!("  assumed  in {cases}: {}", fact.assumption()?),
+            _ if count == 0 => field!("assumed", "in the setup: {}", fact.assumption()?),
+            _ => field!("assumed", "in {cases}: {}", fact.assumption()?),
         })
     }
 }

@@ -7,6 +7,7 @@ use crate::evidence::Fact;
 use crate::evidence::rules::Campaign;
 use crate::kinds::AIMED_KINDS;
 use explorer::story::plural;
+use explorer::{Field, field};
 
 /// The failovers of a campaign.
 pub(super) struct Failovers {
@@ -27,12 +28,12 @@ impl Campaign<'_> {
         failovers
     }
 
-    pub(super) fn failover_line(&self) -> Option<String> {
+    pub(super) fn failover_line(&self) -> Option<Field> {
         let Failovers { cases, longest_ms } = self.failovers();
         (cases > 0).then(|| {
             let all = plural(self.report.cases as usize, "case");
             let seconds = longest_ms as f64 / 1000.0;
-            format!("  failover in {cases} of {all}; the longest took {seconds:.1} s")
+            field!("failover", "in {cases} of {all}; the longest took {seconds:.1} s")
         })
     }
 

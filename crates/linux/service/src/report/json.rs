@@ -7,6 +7,7 @@ use super::checked::UncheckedFault;
 use super::failovers::Failovers;
 use crate::evidence::Fact;
 use crate::evidence::rules::Campaign;
+use explorer::Field;
 use serde_json::{Value, json};
 
 impl Campaign<'_> {
@@ -29,7 +30,7 @@ impl Campaign<'_> {
         let Failovers { cases, longest_ms } = self.failovers();
 
         json!({
-            "limits": self.all_limits(),
+            "limits": unindented(&self.all_limits()),
             "failovers": { "cases": cases, "longest_ms": longest_ms },
             "members": self.members_json(),
             "digests": self.compared_digests(),
@@ -43,19 +44,24 @@ impl Campaign<'_> {
             "unchecked_faults": Value::from_iter(faults),
             "operations": Value::from_iter(operations),
             "assumed": Value::from_iter(assumed),
-            "serial": Value::from_iter(self.serial_results().into_iter().chain(self.mask_lines())),
+            "serial": unindented(&[self.serial_results(), self.mask_lines()].concat()),
             "ignored": self.report.known.iter().map(|finding| finding.count).sum::<u64>(),
         })
     }
 
-    /// Returns the lines about the search's limits, without their indentation.
-    fn all_limits(&self) -> Vec<String> {
+    /// Returns the lines about the search's limits.
+    fn all_limits(&self) -> Vec<Field> {
         let mut lines = Vec::from_iter(self.late_line());
         lines.extend(self.fault_period_line());
         lines.extend(self.missed_lines());
         lines.extend(self.unlisted_kinds_line());
-        lines.extend(self.general_limits().into_iter().map(str::to_owned));
-
-        lines.iter().map(|line| line.trim_start().to_owned()).collect()
+        lines.extend(self.general_limits().into_iter().map(Field::plain));
+        lines
     }
+}
+
+/// Formats lines without the indentation that all lines of a report have.
+fn unindented(lines: &[Field]) -> Vec<String> {
+    let unindent = |line: String| line.strip_prefix("  ").unwrap_or(&line).to_owned();
+    lines.iter().map(Field::to_string).map(unindent).collect()
 }

@@ -4,7 +4,7 @@ use crate::options::Options;
 use explorer::{Counterexample, Report};
 
 /// The note on a failure whose clients learn only the number of their operations.
-pub(crate) const COUNTED_CALLS: &str = "  note     shrinking and `why` could remove only each \
+pub(crate) const COUNTED_CALLS: &str = "shrinking and `why` could remove only each \
     client's last operations. To remove any, read $TRIBUNAL_PLAN instead of $TRIBUNAL_OPERATIONS";
 
 /// Adds advice to the reason why no operation succeeded, if the clients could not connect. Their
@@ -18,7 +18,7 @@ pub(crate) fn advise(report: &mut Report) {
 
 /// Returns a warning to print with a violation that may be an artifact: of preparing a system, or
 /// of shrinking a client program's operations.
-pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String> {
+pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<&'static str> {
     if options.requests.is_some() {
         return None;
     }
@@ -27,16 +27,14 @@ pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String
     let (calls, faults) = failure.after;
     if options.prepares_system && faults == 0 {
         return Some(
-            "  note     this fails without faults. `prepare = true` stops the machines after the \
-             setup, so remove it if they keep that data only in memory"
-                .to_owned(),
+            "this fails without faults. `prepare = true` stops the machines after the \
+             setup, so remove it if they keep that data only in memory",
         );
     }
     if options.client_kind.is_program() && calls == 1 && faults == 0 && calls_before > 1 {
         return Some(
-            "  note     one operation fails without faults. If your check assumes more \
-             operations, see the original failure with --no-shrink"
-                .to_owned(),
+            "one operation fails without faults. If your check assumes more \
+             operations, see the original failure with --no-shrink",
         );
     }
     None

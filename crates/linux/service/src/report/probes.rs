@@ -9,6 +9,7 @@ use crate::evidence::rules::Campaign;
 use crate::evidence::{Fact, Variation};
 use crate::scenario::vary::Varied;
 use explorer::output::one_line;
+use explorer::{Field, field};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,16 +31,16 @@ impl Campaign<'_> {
     }
 
     /// Returns a line for the variations, and one for each setting.
-    pub(crate) fn settings(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn settings(&self) -> impl Iterator<Item = Field> {
         let counts = Vec::from_iter(self.variations().map(|(name, n)| format!("{name} in {n}")));
         let variations =
-            (!counts.is_empty()).then(|| format!("  varied   (cases): {}", counts.join(", ")));
+            (!counts.is_empty()).then(|| field!("varied", "(cases): {}", counts.join(", ")));
 
         variations.into_iter().chain(self.varied.iter().map(|setting| {
             let counts = self.value_counts(setting).into_iter();
             let counts = Vec::from_iter(counts.map(|(value, cases)| format!("{value} in {cases}")));
             let text = one_line(&format!("{} (cases): {}", setting.name, counts.join(", ")));
-            format!("  varied   {text}")
+            field!("varied", "{text}")
         }))
     }
 
@@ -77,15 +78,15 @@ impl Campaign<'_> {
     }
 
     /// Returns the line about the invariants, if there are any.
-    pub(crate) fn invariants(&self) -> Option<String> {
+    pub(crate) fn invariants(&self) -> Option<Field> {
         let compared = self.compared().into_iter();
         let counts = Vec::from_iter(compared.map(|(name, cases)| format!("{name:?} {cases}")));
         (!counts.is_empty())
-            .then(|| format!("  invariants  compared (cases): {}", counts.join(", ")))
+            .then(|| field!("invariants", "compared (cases): {}", counts.join(", ")))
     }
 
     /// Returns a line for each value that no case had, and each invariant that checked nothing.
-    pub(crate) fn untested_probes(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn untested_probes(&self) -> impl Iterator<Item = Field> {
         let mut untested = Vec::new();
         for setting in &self.varied {
             for (value, _) in

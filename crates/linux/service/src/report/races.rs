@@ -10,6 +10,7 @@ use crate::execution;
 use crate::kinds::UNTESTED_RACES;
 use crate::scenario::races::{Coverage, HITS};
 use explorer::story::plural;
+use explorer::{Field, field};
 use serde_json::{Value, json};
 use world::FaultKind;
 
@@ -36,14 +37,15 @@ impl Campaign<'_> {
     }
 
     /// Returns the lines of a pass, given the progress of the test's plan.
-    pub(crate) fn races(&self, plan: Option<Coverage>) -> Vec<String> {
+    pub(crate) fn races(&self, plan: Option<Coverage>) -> Vec<Field> {
         let mut lines = Vec::new();
         if let Some(BreakpointTotals { cases, places }) = self.breakpoints() {
             let cases = plural(cases as usize, "case");
             let places = plural(places as usize, "place");
-            let mut line = format!("  races    {cases} had breakpoints, at up to {places}");
+            let mut line = field!("races", "{cases} had breakpoints, at up to {places}");
             if let cut_short @ 1.. = self.totals.cases(&Fact::BreakpointsRanOut) {
-                line += &format!(" · {cut_short} used up their {HITS} hits, and then ran freely");
+                line.text +=
+                    &format!(" · {cut_short} used up their {HITS} hits, and then ran freely");
             }
             lines.push(line);
         }
@@ -85,7 +87,7 @@ impl Campaign<'_> {
 
     /// Returns a line if the test should have had preemptions between instructions, but they are
     /// unavailable.
-    pub(super) fn stepping_gap(&self) -> Option<String> {
+    pub(super) fn stepping_gap(&self) -> Option<Field> {
         let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
         let gap = execution::stepping_gap()?;
         is_wanted.then(|| not_exercised(&format!("races between instructions: {gap}")))
@@ -100,7 +102,7 @@ impl Campaign<'_> {
     }
 }
 
-fn describe_plan(plan: Coverage) -> String {
+fn describe_plan(plan: Coverage) -> Field {
     let Coverage { places, depth, schedules, deeper, is_partial, has_unseen_accesses } = plan;
     let gaps = [
         is_partial.then_some("long loops"),
@@ -127,5 +129,5 @@ fn describe_plan(plan: Coverage) -> String {
         true => String::new(),
         false => format!(" · left out: {}", gaps.join("; ")),
     };
-    format!("  order    threads meet at {} · {tried}{left_out}", plural(places, "place"))
+    field!("order", "threads meet at {} · {tried}{left_out}", plural(places, "place"))
 }

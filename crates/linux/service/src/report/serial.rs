@@ -7,21 +7,22 @@
 use crate::evidence::rules::Campaign;
 use crate::evidence::{Count, Fact};
 use explorer::story::plural;
+use explorer::{Field, field};
 
 impl Campaign<'_> {
     /// Returns the lines with the results of the serial runs.
-    pub(super) fn serial_results(&self) -> Vec<String> {
+    pub(super) fn serial_results(&self) -> Vec<Field> {
         let mut lines = Vec::new();
         for fact in self.totals.facts.keys() {
             if let Fact::Serial(text) = fact {
-                lines.extend(text.lines().map(str::to_owned));
+                lines.extend(text.lines().map(|line| Field::plain(format!("  {line}"))));
             }
         }
         lines
     }
 
     /// Returns a line for each mask of the first serial runs, and one for those of further runs.
-    pub(super) fn mask_lines(&self) -> Vec<String> {
+    pub(super) fn mask_lines(&self) -> Vec<Field> {
         let mut masks = Vec::new();
         let mut later_paths = Vec::new();
         for fact in self.totals.facts.keys() {
@@ -41,14 +42,15 @@ impl Campaign<'_> {
         } else if self.totals.has(&Fact::NoSerialMask) {
             masks.push("nothing".to_owned());
         }
-        masks.iter().map(|mask| format!("masked   {mask}")).collect()
+        masks.iter().map(|mask| field!("masked", "{mask}")).collect()
     }
 
     /// Formats how long after the faults the cases waited before reading the state again.
-    pub(super) fn late_line(&self) -> Option<String> {
+    pub(super) fn late_line(&self) -> Option<Field> {
         let count = self.totals.facts.get(&Fact::LateReading)?;
-        Some(format!(
-            "  waited   {:?} after the faults to read the state again, in {}; `recovery_time` \
+        Some(field!(
+            "waited",
+            "{:?} after the faults to read the state again, in {}; `recovery_time` \
              makes that longer",
             self.options.requests?.late_wait,
             plural(count.cases as usize, "case")
@@ -57,7 +59,7 @@ impl Campaign<'_> {
 
     /// Formats the number of replies whose outcome counts as unknown because no serial run gives
     /// one like them, with an example.
-    pub(super) fn unfamiliar_line(&self) -> Option<String> {
+    pub(super) fn unfamiliar_line(&self) -> Option<Field> {
         let mut replies = 0;
         let mut first = None;
         for (fact, Count { cases, seed }) in &self.totals.facts {
@@ -68,8 +70,9 @@ impl Campaign<'_> {
         }
 
         let noun = if replies == 1 { "reply" } else { "replies" };
-        Some(format!(
-            "  assumed  an unknown outcome for {replies} {noun} after a fault, with JSON keys or a \
+        Some(field!(
+            "assumed",
+            "an unknown outcome for {replies} {noun} after a fault, with JSON keys or a \
              Location that no serial run gives, such as {}",
             first?
         ))
@@ -81,10 +84,10 @@ impl Campaign<'_> {
     }
 
     /// Formats the number of cases with a canceled request, if the test has sagas.
-    pub(super) fn saga_line(&self) -> Option<String> {
+    pub(super) fn saga_line(&self) -> Option<Field> {
         let canceled = self.totals.cases(&Fact::Canceled);
         let all = self.report.cases;
         self.has_sagas()
-            .then(|| format!("  sagas    a request was canceled in {canceled} of {all} cases"))
+            .then(|| field!("sagas", "a request was canceled in {canceled} of {all} cases"))
     }
 }

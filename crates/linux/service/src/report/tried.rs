@@ -6,6 +6,7 @@ use crate::kinds::LATENCY;
 use crate::scenario::sweep::Size;
 use explorer::story::plural;
 use explorer::verbosity::is_verbose;
+use explorer::{Field, field};
 use world::FaultKind;
 use world::parts::fault_word;
 
@@ -16,7 +17,7 @@ impl Campaign<'_> {
     }
 
     /// Formats the number of cases, and how often each kind of fault hit a call.
-    pub(crate) fn tried(&self) -> String {
+    pub(crate) fn tried(&self) -> Field {
         let cases = plural(self.cases_run() as usize, "case");
 
         let (begun, ok) = self.report.operations;
@@ -37,56 +38,59 @@ impl Campaign<'_> {
         }
         let hits = if hits.is_empty() { "no fault".to_owned() } else { hits.join(", ") };
 
-        format!(
-            "  tried    {cases}, {calls}, {fault} took effect in {effective} · cases in which \
+        field!(
+            "tried",
+            "{cases}, {calls}, {fault} took effect in {effective} · cases in which \
              each fault hit a call: {hits}"
         )
     }
 
     /// Formats the number of cases of a test without machines, and how they have differed.
-    pub(crate) fn tried_alone(&self) -> String {
+    pub(crate) fn tried_alone(&self) -> Field {
         let cases = plural(self.report.cases as usize, "case");
         if self.report.unknown == self.report.cases {
             // After a few runs that are cut short, the engine skips the rest.
-            return "  tried    no case to its end".to_owned();
+            return field!("tried", "no case to its end");
         }
 
         let preempted = self.totals.cases(&Fact::Preempted);
-        let mut line = format!("  tried    {cases}, with preemptions in {preempted}");
+        let mut line = field!("tried", "{cases}, with preemptions in {preempted}");
         if let stepped @ 1.. = self.totals.cases(&Fact::Stepped) {
-            line += &format!(" ({stepped} between instructions)");
+            line.text += &format!(" ({stepped} between instructions)");
         }
         if self.kinds.has(FaultKind::Pause) {
-            line += &format!(", and long ones in {}", self.totals.cases(&Fact::LongPreemption));
+            line.text +=
+                &format!(", and long ones in {}", self.totals.cases(&Fact::LongPreemption));
         }
         if let Some(delay) = self.report.faults.get(FaultKind::Delay.name()) {
-            line += &format!(" · slow sockets in {}", delay.drawn);
+            line.text += &format!(" · slow sockets in {}", delay.drawn);
         }
         line
     }
 
     /// Formats how much of a sweep has run. A *sweep* tries a fault at each step of a request.
-    pub(crate) fn swept(&self, Size { cases: all, seeds }: Size) -> String {
+    pub(crate) fn swept(&self, Size { cases: all, seeds }: Size) -> Field {
         let struck = self.totals.cases(&Fact::Swept(true));
         let missed = self.totals.cases(&Fact::Swept(false));
 
         let count = if struck == all { "all".to_owned() } else { format!("{struck} of") };
-        let mut line = format!("  swept    {count} {all} single-fault cases");
+        let mut line = field!("swept", "{count} {all} single-fault cases");
         if !self.varied.is_empty() {
-            line += ", with the first value of each setting";
+            line.text += ", with the first value of each setting";
         }
         if missed > 0 {
-            line += &format!(" · in {missed} more, the step did not occur");
+            line.text += &format!(" · in {missed} more, the step did not occur");
         }
         if struck + missed < all {
-            line += &format!(" · `--seeds {seeds}` runs them all, and `--shard I/N` divides them");
+            line.text +=
+                &format!(" · `--seeds {seeds}` runs them all, and `--shard I/N` divides them");
         }
         line
     }
 
     /// Returns report lines that say in how many cases each mark was reached, in how many each
     /// `buggify` site fired, and what an operation has cost.
-    pub(crate) fn coverage(&self) -> Vec<String> {
+    pub(crate) fn coverage(&self) -> Vec<Field> {
         let mut marks = Vec::new();
         for (mark, cases) in &self.report.marks {
             marks.push(format!("{mark:?} {cases}"));
@@ -102,9 +106,9 @@ impl Campaign<'_> {
         }
 
         let mut lines = Vec::new();
-        for (title, list) in [("marks    reached", marks), ("buggify  fired", sites)] {
+        for (label, verb, list) in [("marks", "reached", marks), ("buggify", "fired", sites)] {
             if !list.is_empty() {
-                lines.push(format!("  {title} (cases): {}", list.join(", ")));
+                lines.push(field!(label, "{verb} (cases): {}", list.join(", ")));
             }
         }
         if is_verbose() {
@@ -114,15 +118,16 @@ impl Campaign<'_> {
     }
 
     /// Formats the messages and the latency of an operation, if the workload has measured that.
-    fn cost_line(&self) -> Option<String> {
+    fn cost_line(&self) -> Option<Field> {
         let latency = self.report.metrics.get(LATENCY)?;
         let [median, tail, max] =
             [50, 99, 100].map(|percent| latency.show(latency.percentile(percent)));
 
         let (begun, _) = self.report.operations;
         let messages = self.report.deliveries as f64 / begun.max(1) as f64;
-        Some(format!(
-            "  cost     {messages:.1} messages per operation between servers · latency p50 \
+        Some(field!(
+            "cost",
+            "{messages:.1} messages per operation between servers · latency p50 \
              {median}, p99 {tail}, max {max}"
         ))
     }

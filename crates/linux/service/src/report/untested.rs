@@ -10,6 +10,7 @@ use crate::execution;
 use crate::kinds::{ALL_KINDS, REPEATS, UNTESTED_CORRUPTION, UNTESTED_DIRECTORY_ORDER};
 use crate::options::ClientKind;
 use explorer::verbosity::details;
+use explorer::{Field, field};
 use world::parts::{DiskModel, fault_word, fault_words};
 use world::{FaultKind, Faults};
 
@@ -18,14 +19,14 @@ const NO_REPEATS: &str = "duplicates: no request was repeated. If your server ta
 
 impl Campaign<'_> {
     /// Returns report lines that list what a campaign has not tested.
-    pub(crate) fn untested(&self) -> Vec<String> {
+    pub(crate) fn untested(&self) -> Vec<Field> {
         let mut lines = self.missed_lines();
         lines.extend(details(self.unlisted_kinds_line()));
         lines
     }
 
     /// Returns lines for what the test should have reached, and has not.
-    pub(super) fn missed_lines(&self) -> Vec<String> {
+    pub(super) fn missed_lines(&self) -> Vec<Field> {
         let mut missed = Vec::from_iter(self.unreached_failovers());
         missed.extend(self.uncanceled_sagas());
         missed.extend(self.missed_kinds());
@@ -76,7 +77,7 @@ impl Campaign<'_> {
     }
 
     /// Returns the line with the kinds of faults that the test could add.
-    pub(super) fn unlisted_kinds_line(&self) -> Option<String> {
+    pub(super) fn unlisted_kinds_line(&self) -> Option<Field> {
         // Requests are duplicated and repeated whatever `faults` lists.
         let implied = if self.options.requests.is_some() { REPEATS } else { Faults::NONE };
         let unlisted = ALL_KINDS.without(self.kinds.and(implied));
@@ -89,7 +90,7 @@ impl Campaign<'_> {
     }
 
     /// Returns report lines that list what a test without machines has not tested.
-    pub(crate) fn untested_alone(&self) -> Vec<String> {
+    pub(crate) fn untested_alone(&self) -> Vec<Field> {
         let mut untested = Vec::from_iter(details([self.untested_races()]));
         if !self.kinds.has(FaultKind::Pause) {
             untested.push("long preemptions, as on a loaded host: the fault `pause` adds them");
@@ -100,7 +101,7 @@ impl Campaign<'_> {
     }
 
     /// Returns report lines that list what trials never test, or what this host cannot.
-    pub(crate) fn limits(&self) -> Vec<String> {
+    pub(crate) fn limits(&self) -> Vec<Field> {
         let mut lines = Vec::from_iter(details(self.general_limits()).map(not_exercised));
 
         let disk = self.options.disk_model();
@@ -111,7 +112,7 @@ impl Campaign<'_> {
 
         lines.extend(self.stepping_gap());
         for gap in execution::gaps() {
-            lines.push(format!("  not on this host   {gap}"));
+            lines.push(field!("not on this host", "{gap}"));
         }
         lines
     }

@@ -81,7 +81,7 @@ pub trait Sweep: Send + Sync {
 /// A sweep's own report on a campaign.
 pub struct Account {
     /// The lines to print.
-    pub lines: Vec<String>,
+    pub lines: Vec<explorer::Field>,
     /// The reasons why the campaign does not hold, even if every case does.
     pub problems: Vec<String>,
     /// The report as JSON.

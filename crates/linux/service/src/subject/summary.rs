@@ -13,7 +13,7 @@ use crate::scenario::races::Coverage;
 use crate::scenario::sweep::{Account, Size};
 use explorer::subject::{RERUN_EVERY, Summary};
 use explorer::verbosity::is_verbose;
-use explorer::{Counterexample, Expected, Report, Scenario as _, SeedToken};
+use explorer::{Counterexample, Expected, Field, Report, Scenario as _, SeedToken, field};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
 use world::Seed;
@@ -35,7 +35,8 @@ struct Planned {
 /// test's settings, such as an entry of `mask` that has matched nothing.
 pub(super) fn masked(mut summary: Summary) -> Summary {
     let Summary { gaps, lines, limits, warnings, unmatched, evidence, .. } = &mut summary;
-    for text in [gaps, lines, limits, warnings, unmatched].into_iter().flatten() {
+    let fields = [gaps, lines, limits].into_iter().flatten().map(|field| &mut field.text);
+    for text in fields.chain(warnings).chain(unmatched) {
         *text = execution::masked(text);
     }
     evidence.iter_mut().for_each(mask_json);
@@ -62,12 +63,12 @@ impl Trials<'_> {
 
         let mut lines = Vec::new();
         if let Some(failure) = failure {
-            lines.extend(self.notes_on(failure));
+            lines.extend(self.notes_on(failure).iter().map(|note| field!("note", "{note}")));
         }
         lines.extend(self.search_lines(&campaign, &planned));
 
         let warnings = self.warnings(&campaign);
-        lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
+        lines.extend(warnings.iter().map(|warning| field!("warning", "{warning}")));
 
         if report.findings.is_empty() {
             if !is_alone {
@@ -86,7 +87,7 @@ impl Trials<'_> {
             if runs_closures { advice::on_build(IS_OPTIMIZED, report.elapsed) } else { None };
 
         Summary {
-            gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
+            gaps: gaps.iter().map(|gap| field!("unreached", "{gap}")).collect(),
             lines,
             limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
             warnings: if report.expected == Expected::Holds { warnings } else { Vec::new() },
@@ -126,19 +127,19 @@ impl Trials<'_> {
     }
 
     /// Returns the notes on a failure that may be an artifact, or that could be shrunk further.
-    fn notes_on(&self, failure: &Counterexample) -> Vec<String> {
+    fn notes_on(&self, failure: &Counterexample) -> Vec<&'static str> {
         let mut notes = Vec::from_iter(report::note(failure, &self.service.options));
 
         let (calls, _faults) = failure.after;
         let was_shrunk = failure.runs > 0;
         if self.service.has_counted_calls() && was_shrunk && calls > FEW_CALLS {
-            notes.push(report::COUNTED_CALLS.to_owned());
+            notes.push(report::COUNTED_CALLS);
         }
         notes
     }
 
     /// Returns the lines that say what the search has tried and checked.
-    fn search_lines(&self, campaign: &Campaign<'_>, planned: &Planned) -> Vec<String> {
+    fn search_lines(&self, campaign: &Campaign<'_>, planned: &Planned) -> Vec<Field> {
         let report = campaign.report;
         // After a failure, it matters little what else the search has covered.
         let shows_coverage = report.findings.is_empty() || is_verbose();
@@ -160,8 +161,9 @@ impl Trials<'_> {
             lines.extend(campaign.races(planned.schedules));
             lines.extend(campaign.checked());
             if self.service.shares_starts() && report.cases < RERUN_EVERY {
-                lines.push(format!(
-                    "  note     determinism was not checked: that takes {RERUN_EVERY} cases"
+                lines.push(field!(
+                    "note",
+                    "determinism was not checked: that takes {RERUN_EVERY} cases"
                 ));
             }
         }
@@ -172,10 +174,10 @@ impl Trials<'_> {
             lines.extend(campaign.coverage());
         }
 
-        lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
+        lines.extend(campaign.options.notes.iter().map(|note| field!("note", "{note}")));
         if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
             lines
-                .push(format!("  verified {runs} runs from snapshots, by running each again cold"));
+                .push(field!("verified", "{runs} runs from snapshots, by running each again cold"));
         }
         lines
     }

@@ -11,6 +11,7 @@ use super::search::Search;
 use super::workload::{growth, probe};
 use crate::run::case::{Case, Op, Process};
 use crate::run::protocol::{Reply, StepResult, Upkeep, Want};
+use explorer::{Field, field};
 use std::collections::BTreeSet;
 
 /// The fewest operations to keep.
@@ -92,7 +93,7 @@ fn is_ok(outcome: &StepResult) -> bool {
 
 impl Growth {
     /// Returns the lines of the report.
-    pub(super) fn lines(&self) -> Vec<String> {
+    pub(super) fn lines(&self) -> Vec<Field> {
         let name = |kind: &Upkeep| match kind {
             Upkeep::Rotation => "rotation (new files)",
             Upkeep::Compaction => "compaction (removed or shortened files)",
@@ -104,11 +105,10 @@ impl Growth {
         };
         let (size, points) = (self.bytes.div_ceil(1024), self.crash_points);
         let seen =
-            list(true).map(|list| format!("  reached  {list}: {points} sampled crash points"));
-        let obstacle =
-            self.obstacle.iter().map(|why| format!("  note     growth ended early: {why}"));
+            list(true).map(|list| field!("reached", "{list}: {points} sampled crash points"));
+        let obstacle = self.obstacle.iter().map(|why| field!("note", "growth ended early: {why}"));
         let missed = list(false).map(|list| {
-            format!("  not exercised   {list}: not seen within {size} KiB; see `Sweep::growth`")
+            field!("not exercised", "{list}: not seen within {size} KiB; see `Sweep::growth`")
         });
         seen.into_iter().chain(obstacle).chain(missed).collect()
     }

@@ -31,6 +31,7 @@ use explorer::{
     Broken, Budget, Counterexample, Drafts, Effort, Progress, Report, Repro, Rerun, SeedToken,
     Verdict, invocation,
 };
+use explorer::{Field, counterexample, field};
 use pool::Pool;
 use process_pool::test_program::libtest_name;
 use replay::{Finding, Start, Stop};
@@ -49,7 +50,7 @@ struct Store<'a> {
     sweep: &'a Sweep,
     pool: Pool,
     /// The lines that end the report of the latest search.
-    coverage: Mutex<Vec<String>>,
+    coverage: Mutex<Vec<Field>>,
 }
 
 /// Passes the sweep of the test `name` to `work`.
@@ -127,7 +128,8 @@ impl Store<'_> {
         let story = self.story(&small.case);
         let repro = Repro::open(&small.anomaly, story.digest(), &small.case).on(Some(crate::NAME));
         let text = repro.to_text().map_err(|reason| Broken::File { seed, reason })?;
-        let mut found = Counterexample::new(self.name(), seed, story.digest(), small.anomaly, text);
+        let mut found = counterexample::bare(self.name(), seed, story.digest(), small.anomaly);
+        found.repro = text;
         found.before = before;
         found.after = small.case.size();
         found.runs = runs;
@@ -213,7 +215,7 @@ impl Subject for Store<'_> {
         let mut lines = Vec::new();
         if failure.is_some() && explorer::verbosity::is_verbose() {
             let command = invocation::cargo_test(Some(libtest_name(self.name)));
-            lines.push(format!("  export   TRIBUNAL_EXPORT=crashed {command}"));
+            lines.push(field!("export", "TRIBUNAL_EXPORT=crashed {command}"));
         }
         lines.append(&mut self.coverage.lock().unwrap_or_else(PoisonError::into_inner));
         Summary { lines, ..Summary::default() }

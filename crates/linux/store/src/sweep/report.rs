@@ -6,7 +6,7 @@ use super::search::Search;
 use crate::Sweep;
 use explorer::campaign::Tally;
 use explorer::story::plural;
-use explorer::{Budget, Expected, Progress, Report, Strategy};
+use explorer::{Budget, Expected, Field, Progress, Report, Strategy, field};
 use std::sync::atomic::Ordering;
 use world::parts::DiskModel;
 
@@ -24,7 +24,7 @@ impl Store<'_> {
         search: &Search<'_>,
         budget: &Budget,
         progress: &Progress,
-    ) -> (Report, Vec<String>) {
+    ) -> (Report, Vec<Field>) {
         let (sweep, covered) = (self.sweep, &search.coverage);
         let counts = |finding: &Finding| match sweep.expected {
             Some(_) => sweep.is_expected(finding),
@@ -53,11 +53,11 @@ impl Store<'_> {
             ),
             None => None,
         };
-        let mut lines =
-            unknown.map(|(finding, _)| self.story(&finding.case).lines()).unwrap_or_default();
+        let trace = unknown.iter().flat_map(|(finding, _)| self.story(&finding.case).lines());
+        let mut lines = Vec::from_iter(trace.map(Field::plain));
         for (finding, count) in violations.iter().skip(1).chain(others()) {
             let count = plural(*count, "failure");
-            lines.push(format!("  also     {} ({count})", finding.anomaly.signature()));
+            lines.push(field!("also", "{} ({count})", finding.anomaly.signature()));
         }
         lines.extend(coverage(sweep, search));
         let convert = |(finding, count): &&(Finding, usize)| finding.to_report(*count);
@@ -85,13 +85,14 @@ impl Store<'_> {
 }
 
 /// Returns the lines that end every report.
-fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
+fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<Field> {
     let coverage = &search.coverage;
     let extent = if search.is_over() { " until it stopped early" } else { "" };
     let profile = sweep.disk;
     let mut lines = vec![
-        format!(
-            "  covered  {} of {} batches{extent}: {} crash points, {} disk states ({profile} \
+        field!(
+            "covered",
+            "{} of {} batches{extent}: {} crash points, {} disk states ({profile} \
              profile), {} distinct images",
             plural(coverage.workloads as usize, "workload"),
             sweep.batches,
@@ -99,28 +100,30 @@ fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
             coverage.states,
             coverage.images.len(),
         ),
-        format!(
-            "           a second crash at {} points, in {} of the {} recoveries that write",
-            coverage.second_crash_points, coverage.recoveries.1, coverage.recoveries.0
+        field!(
+            "",
+            "a second crash at {} points, in {} of the {} recoveries that write",
+            coverage.second_crash_points,
+            coverage.recoveries.1,
+            coverage.recoveries.0
         ),
         match sweep.io_errors {
-            true => format!(
-                "           {} I/O errors at {} calls",
-                coverage.errors, coverage.error_calls.0
-            ),
-            false => "           no I/O errors".to_owned(),
+            true => {
+                field!("", "{} I/O errors at {} calls", coverage.errors, coverage.error_calls.0)
+            }
+            false => field!("", "no I/O errors"),
         },
     ];
     if coverage.skipped_states > 0 {
         let states = plural(coverage.skipped_states, "disk state");
-        lines.push(format!("  skipped  {states}, where many writes were unsynced"));
+        lines.push(field!("skipped", "{states}, where many writes were unsynced"));
     }
     if coverage.error_calls.1 > 0 {
         let calls = plural(coverage.error_calls.1, "call");
-        lines.push(format!("  skipped  I/O errors at {calls}, within long runs of calls"));
+        lines.push(field!("skipped", "I/O errors at {calls}, within long runs of calls"));
     }
     for (what, (count, example)) in &coverage.reactions {
-        lines.push(format!("  note     {count} {what}, which loses nothing; it {example}"));
+        lines.push(field!("note", "{count} {what}, which loses nothing; it {example}"));
     }
     for text in &sweep.ignored {
         let matching = search
@@ -128,7 +131,7 @@ fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
             .iter()
             .filter(|(finding, _)| finding.anomaly.signature().contains(text));
         let count: usize = matching.map(|(_, count)| count).sum();
-        lines.push(format!("  ignored  {text:?}: {}", plural(count, "failure")));
+        lines.push(field!("ignored", "{text:?}: {}", plural(count, "failure")));
     }
     lines.extend(
         coverage
@@ -138,14 +141,12 @@ fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
             .filter(|_| coverage.growth.bytes > 0 || coverage.growth.obstacle.is_some()),
     );
     if !sweep.contract.is_durable {
-        lines.push("  not exercised   durability: the store does not promise it".to_owned());
+        lines.push(field!("not exercised", "durability: the store does not promise it"));
     }
-    lines.extend(NOT_EXERCISED.map(|what| format!("  not exercised   {what}")));
+    lines.extend(NOT_EXERCISED.map(|what| field!("not exercised", "{what}")));
     if !matches!(profile, DiskModel::Default | DiskModel::Posix) {
-        lines.push(format!(
-            "  not exercised   disk states that were observed, but not on {profile}"
-        ));
+        lines.push(field!("not exercised", "disk states that were observed, but not on {profile}"));
     }
-    lines.extend(kernel::gaps().into_iter().map(|gap| format!("  not on this host   {gap}")));
+    lines.extend(kernel::gaps().into_iter().map(|gap| field!("not on this host", "{gap}")));
     lines
 }

@@ -66,6 +66,7 @@ impl Cases for Store<'_> {
             story: story.lines(),
             events: story.events(),
             names: LANES.map(str::to_owned).into(),
+            changed: Default::default(),
         })
     }
 

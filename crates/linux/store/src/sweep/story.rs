@@ -6,6 +6,7 @@ use super::replay::Start;
 use crate::options::Contract;
 use crate::run::case::{Case, Process};
 use crate::run::protocol::{Change, ChangeKind, Reply, StepResult, Want, Write};
+use explorer::field;
 use kernel::Image;
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -87,7 +88,9 @@ impl Story {
             lines.extend(losses(&reply.story.writes));
             rules.extend(reply.story.writes.iter().flat_map(|write| write.rules.clone()));
         }
-        lines.extend(rules.iter().map(|(name, meaning)| format!("  rule     {name}: {meaning}")));
+        lines.extend(
+            rules.iter().map(|(name, meaning)| field!("rule", "{name}: {meaning}").to_string()),
+        );
         lines
     }
 

@@ -6,7 +6,8 @@
 //! name starts with `/`. A *witness* is the event that came just before a fault.
 
 use super::text;
-use serde::Deserialize;
+use checkers::{field, message::Field};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The directory at which programs see cargo's build.
@@ -18,11 +19,9 @@ const PROJECT: &str = "/tribunal/.package/";
 const IMAGE: &str = "the image ";
 
 /// The start of the name that an environment variable has among the inputs.
-pub(crate) const VARIABLE: &str = "the variable ";
+const VARIABLE: &str = "the variable ";
 /// The name of the input that holds a service's processor architecture, such as `x86_64`.
 pub const PROCESSOR: &str = "the processor";
-/// The start of a trace's line about an input that has changed.
-pub(crate) const CHANGED_INPUT: &str = "  input    ";
 
 /// Returns the name that a container image has among a saved case's inputs.
 pub fn image_input(name: &str) -> String {
@@ -50,6 +49,21 @@ struct Change<'a> {
     input: &'a str,
     /// How the input has changed, worded to follow its name: "is missing, or no longer read".
     how: &'static str,
+}
+
+impl Change<'_> {
+    fn describe(&self) -> String {
+        format!("{} {}", self.input.strip_prefix(PROJECT).unwrap_or(self.input), self.how)
+    }
+}
+
+/// The inputs of a replay that differ from the saved ones.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ChangedInputs {
+    /// How each environment variable has changed.
+    pub(crate) variables: Vec<String>,
+    /// Whether any other input has changed.
+    pub(crate) has_others: bool,
 }
 
 /// Returns whether an input belongs to the project, as opposed to installed software such as
@@ -138,10 +152,8 @@ impl Context {
         changes
     }
 
-    /// Returns trace lines that name the project's changed files, and count the others.
-    pub(crate) fn describe_changes(&self, saved: &Self) -> Vec<String> {
-        const MAX_LINES: usize = 8;
-
+    /// Like [`Self::changes`], without the kinds of inputs that `saved` does not record.
+    fn known_changes<'a>(&'a self, saved: &'a Self) -> impl Iterator<Item = Change<'a>> {
         // Earlier releases recorded fewer kinds of inputs. An input of a kind that the file lacks
         // is therefore no change.
         let is_known = |input: &str| match input.starts_with('/') {
@@ -151,31 +163,42 @@ impl Context {
             }
             false => saved.inputs.contains_key(input),
         };
-        let changes = self.changes(saved).into_iter().filter(|change| is_known(change.input));
-        let (own, others): (Vec<_>, Vec<_>) = changes.partition(|change| is_own(change.input));
-        let line = |Change { input, how }: &Change<'_>| {
-            format!("{CHANGED_INPUT}{} {how}", input.strip_prefix(PROJECT).unwrap_or(input))
-        };
+        self.changes(saved).into_iter().filter(move |change| is_known(change.input))
+    }
+
+    /// Summarizes how the inputs differ from those of `saved`.
+    pub(crate) fn changed_inputs(&self, saved: &Self) -> ChangedInputs {
+        let (variables, others): (Vec<_>, Vec<_>) =
+            self.known_changes(saved).partition(|change| change.input.starts_with(VARIABLE));
+        let variables = variables.iter().map(Change::describe).collect();
+        ChangedInputs { variables, has_others: !others.is_empty() }
+    }
+
+    /// Returns the lines that name the project's changed files, and count the others.
+    pub(crate) fn describe_changes(&self, saved: &Self) -> Vec<Field> {
+        const MAX_LINES: usize = 8;
+
+        let (own, others): (Vec<_>, Vec<_>) =
+            self.known_changes(saved).partition(|change| is_own(change.input));
+        let line = |change: &Change<'_>| field!("input", "{}", change.describe());
 
         let mut lines: Vec<_> = own.iter().take(MAX_LINES).map(line).collect();
         if let Some(processor) = self.other_processor(saved) {
-            lines.insert(
-                0,
-                format!("  note     the case was saved on another processor: {processor}"),
-            );
+            lines.insert(0, field!("note", "the case was saved on another processor: {processor}"));
         }
         if let hidden @ 1.. = own.len().saturating_sub(MAX_LINES) {
-            lines.push(format!("  input    and {hidden} more"));
+            lines.push(field!("input", "and {hidden} more"));
         }
         if own.iter().any(|change| change.input.starts_with(IMAGE)) {
-            lines.push(
-                "  note     `replay --pinned` uses the images that the case has recorded".into(),
-            );
+            lines.push(field!(
+                "note",
+                "`replay --pinned` uses the images that the case has recorded"
+            ));
         }
         match &others[..] {
             [] => {}
             [only] => lines.push(line(only)),
-            _ => lines.push(format!("  input    {} installed files differ", others.len())),
+            _ => lines.push(field!("input", "{} installed files differ", others.len())),
         }
         lines
     }
@@ -196,9 +219,9 @@ mod tests {
         let saved = inputs(&[("a \"b\"", "1"), ("b", "2"), ("c", "3")]);
         let saved = Context::of(&format!("x = 1\n{}", saved.to_text()));
         let expected = [
-            "  input    c is missing, or no longer read",
-            "  input    b has changed since the case was saved",
-            "  input    d was not read when the case was saved",
+            field!("input", "c is missing, or no longer read"),
+            field!("input", "b has changed since the case was saved"),
+            field!("input", "d was not read when the case was saved"),
         ];
         let now = inputs(&[("a \"b\"", "1"), ("b", "9"), ("d", "4")]);
         assert_eq!(now.describe_changes(&saved), expected);
@@ -209,7 +232,7 @@ mod tests {
     fn another_installation_is_only_counted() {
         let paths = [".venv/lib/a.py", "node_modules/a.js", "a.pyc"];
         let [old, new] = ["1", "2"].map(|hash| inputs(&paths.map(|path| (path, hash))));
-        assert_eq!(new.describe_changes(&old), ["  input    3 installed files differ"]);
+        assert_eq!(new.describe_changes(&old), [field!("input", "3 installed files differ")]);
         assert!(!new.has_own_changes(&old));
     }
 

@@ -5,7 +5,8 @@ use super::{Inside, Run};
 use crate::case::repro;
 use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replay;
-use checkers::Verdict;
+use checkers::message::Field;
+use checkers::{Verdict, field};
 use html_report::write;
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -89,17 +90,17 @@ impl Folder {
 
     /// Returns the lines of a report that name its files. `shown` is its path for the user, and
     /// `program` starts the command line.
-    pub fn describe(&self, shown: &str, program: &str) -> Vec<String> {
+    pub fn describe(&self, shown: &str, program: &str) -> Vec<Field> {
         let history = shell_words::quote(&format!("{shown}/history.jsonl")).into_owned();
         let check =
-            self.flags.iter().map(|flags| format!("  history  {program} check {history} {flags}"));
-        let mut files = format!("  files    {shown}: the history, and each machine's log");
+            self.flags.iter().map(|flags| field!("history", "{program} check {history} {flags}"));
+        let mut files = field!("files", "{shown}: the history, and each machine's log");
         if !self.kept.is_empty() {
             let named = self.kept.iter().take(MAX_NAMED_FILES).map(|path| path.to_string_lossy());
             let more = if self.kept.len() > MAX_NAMED_FILES { ", …" } else { "" };
-            files += &format!(" · the test's {}{more}", Vec::from_iter(named).join(", "));
+            files.text += &format!(" · the test's {}{more}", Vec::from_iter(named).join(", "));
         }
-        check.chain([files, format!("  view     {shown}/page.html")]).collect()
+        check.chain([files, field!("view", "{shown}/page.html")]).collect()
     }
 }
 

@@ -8,7 +8,7 @@ mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
-use crate::report::counterexample::Counterexample;
+use crate::report::counterexample::{Counterexample, seed_flags};
 use crate::report::story;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
@@ -229,7 +229,7 @@ fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a 
 
 /// Returns the page's `seed` fact: the seed and the flags that find a repro's failure again.
 pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
-    Some(("seed", shell_words::join(repro::origin(repro)?.get(1..)?)))
+    Some(("seed", shell_words::join(seed_flags(repro)?.get(1..)?)))
 }
 
 /// Writes a failure's page into a folder, and returns its path. `command` replays the failure.

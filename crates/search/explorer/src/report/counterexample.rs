@@ -65,80 +65,77 @@ impl Counterexample {
 
     /// Returns the two lines that start the report of this failure.
     pub fn headline(&self) -> String {
-        self.headline_as(&words::title(&self.scenario, self.mutant.as_deref()))
+        headline(&words::title(&self.scenario, self.mutant.as_deref()), self)
     }
-}
 
-// For Tribunal's other crates.
-#[doc(hidden)]
-impl Counterexample {
     /// Adds the `tribunal explore` flags that find this failure again to the text in `repro`,
     /// unless that text already has such flags.
-    #[must_use]
-    pub fn with_origin(self, flags: &[String]) -> Self {
+    pub(crate) fn with_origin(self, flags: &[String]) -> Self {
         match repro::origin(&self.repro) {
             Some(_) => self,
             None => Self { repro: repro::with_origin(&self.repro, flags), ..self },
         }
     }
+}
 
-    /// Undoes [`Counterexample::with_origin`], for a case that no seed generates.
-    #[must_use]
-    pub fn without_origin(self) -> Self {
-        let Some(flags) = repro::origin(&self.repro) else { return self };
-        Self { repro: self.repro.replacen(&repro::origin_lines(&flags), "", 1), ..self }
-    }
+/// Returns the flags that find a saved failure again, for a command that names its scenario or its
+/// test. The name of a test implies the engine `service`.
+pub fn seed_flags(repro: &str) -> Option<Vec<String>> {
+    let flags = repro::origin(repro)?;
+    Some(flags.strip_suffix(&["--engine", "service"].map(String::from)).unwrap_or(&flags).to_vec())
+}
 
-    /// Formats the size of the shrunk case, as in `2 ops, 0 faults, 1 hold`.
-    pub fn size(&self) -> String {
-        let count = |tag: Tag| {
-            self.events.iter().filter(|event| event.tag().as_ref() == Some(&tag)).count()
-        };
+/// Removes the flags that find a failure again, for a case that no seed generates.
+pub fn without_origin(case: Counterexample) -> Counterexample {
+    let Some(flags) = repro::origin(&case.repro) else { return case };
+    Counterexample { repro: case.repro.replacen(&repro::origin_lines(&flags), "", 1), ..case }
+}
 
-        // A case does not list a stall among its faults. Count it as one, since it acts as a pause.
-        let (calls, faults) = self.after;
-        let mut parts = vec![words::size((calls, faults + count(Tag::Stall)))];
-        for (number, noun) in [(count(Tag::Hold), "hold"), (count(Tag::Preemption), "preemption")] {
-            if number > 0 {
-                parts.push(words::plural(number, noun));
-            }
+/// Formats the size of a shrunk case, as in `2 ops, 0 faults, 1 hold`.
+pub fn size(case: &Counterexample) -> String {
+    let count = |tag| case.events.iter().filter(|event| event.tag().as_ref() == Some(tag)).count();
+
+    // A case does not list a stall among its faults. Count it as one, since it acts as a pause.
+    let (calls, faults) = case.after;
+    let mut parts = vec![words::size((calls, faults + count(&Tag::Stall)))];
+    for (number, noun) in [(count(&Tag::Hold), "hold"), (count(&Tag::Preemption), "preemption")] {
+        if number > 0 {
+            parts.push(words::plural(number, noun));
         }
-        parts.join(", ")
     }
+    parts.join(", ")
+}
 
-    /// Like [`Counterexample::headline`], with another name for the test.
-    pub fn headline_as(&self, title: &str) -> String {
-        let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
-        let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
-        let nodes = words::plural(self.nodes, "node");
-        let size = self.size();
-        let anomaly = &self.anomaly;
-        let digest = repro::hex(self.small_digest);
-        format!(
-            "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"
-        )
-    }
+/// Like [`Counterexample::headline`], with another name for the test.
+pub fn headline(title: &str, case: &Counterexample) -> String {
+    let seed = case.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
+    let shrunk = if case.runs == 0 { "not shrunk:" } else { "shrunk to" };
+    let nodes = words::plural(case.nodes, "node");
+    let size = size(case);
+    let anomaly = &case.anomaly;
+    let digest = repro::hex(case.small_digest);
+    format!("{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}")
+}
 
-    /// Creates the counterexample of a case with one node, without a size or a trace.
-    pub fn new(scenario: String, seed: Seed, digest: u64, anomaly: Anomaly, repro: String) -> Self {
-        Self {
-            scenario,
-            mutant: None,
-            seed,
-            digest,
-            anomaly,
-            nodes: 1,
-            before: (0, 0),
-            after: (0, 0),
-            runs: 0,
-            cut_short: false,
-            small_seed: seed,
-            small_digest: digest,
-            story: Vec::new(),
-            events: Vec::new(),
-            names: Vec::new(),
-            repro,
-        }
+/// Creates the counterexample of a case with one node, without a size, a trace or a file.
+pub fn bare(scenario: String, seed: Seed, digest: u64, anomaly: Anomaly) -> Counterexample {
+    Counterexample {
+        scenario,
+        mutant: None,
+        seed,
+        digest,
+        anomaly,
+        nodes: 1,
+        before: (0, 0),
+        after: (0, 0),
+        runs: 0,
+        cut_short: false,
+        small_seed: seed,
+        small_digest: digest,
+        story: Vec::new(),
+        events: Vec::new(),
+        names: Vec::new(),
+        repro: String::new(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Turns a finished run into a [`Counterexample`] or a [`Rerun`]. Nothing here runs a case: the
 //! runner only tells about its scenario and its engine.
 
-use super::counterexample::{Counterexample, Rerun};
+use super::counterexample::{self, Counterexample, Rerun};
 use super::story;
 use crate::campaign::Single;
 use crate::case::erased::AnyCase;
@@ -10,11 +10,7 @@ use crate::case::runner::Runner;
 use crate::case::text;
 use crate::run::traced::Traced;
 use crate::shrink::Shrunk;
-use checkers::Anomaly;
-
-/// The line that takes the place of a story.
-const NO_STORY: &str =
-    "  note     the search was stopped before it could record this case; a replay shows its trace";
+use checkers::{Anomaly, field};
 
 /// Describes a campaign of one case, whatever its verdict. `flags` run that case again.
 pub(crate) fn describe_single(runner: Runner<'_>, single: Single, flags: &[String]) -> Rerun {
@@ -56,7 +52,8 @@ pub(crate) fn without_story(
     let written = text::CaseFile::new(&shrunk.case).ok()?;
     let repro = Repro::open(anomaly, digest, written).on(runner.engine_name()).to_text().ok()?;
 
-    let story = vec![NO_STORY.to_owned()];
+    let why = "the search was stopped before it could record this case; a replay shows its trace";
+    let story = vec![field!("note", "{why}").to_string()];
     Some(Counterexample { story, repro, cut_short: true, ..bare(runner, shrunk, anomaly, digest) })
 }
 
@@ -68,22 +65,14 @@ fn bare(
     digest: u64,
 ) -> Counterexample {
     Counterexample {
-        scenario: runner.scenario().name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),
-        seed: case.seed,
-        digest,
-        anomaly: anomaly.clone(),
         nodes: case.nodes.len(),
         before,
         after,
         runs,
         cut_short,
-        small_seed: case.seed,
-        small_digest: digest,
-        story: Vec::new(),
-        events: Vec::new(),
         names: runner.scenario().machine_names(&case),
-        repro: String::new(),
+        ..counterexample::bare(runner.scenario().name(), case.seed, digest, anomaly.clone())
     }
 }
 

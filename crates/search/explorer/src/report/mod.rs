@@ -1,10 +1,9 @@
 //! Presents results to people: counterexamples, stories, explanations and the results of replays.
 //! It runs no case. `campaign` and `triage` do that.
 
-pub(crate) mod counterexample;
+pub mod counterexample;
 pub(crate) mod describe;
 pub mod invocation;
-pub mod json;
 pub mod output;
 pub(crate) mod replayed;
 pub mod story;

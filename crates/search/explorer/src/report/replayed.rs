@@ -3,7 +3,7 @@
 //! A *neighbor* is a slightly changed copy of a saved case, which may still reach the case's bug
 //! after the code has changed.
 
-use crate::case::context::{CHANGED_INPUT, VARIABLE};
+use crate::case::context::ChangedInputs;
 use crate::case::repro::{self, Repro, Status};
 use crate::run::outcome::Outcome;
 use checkers::Verdict;
@@ -19,7 +19,21 @@ pub enum Replayed {
     /// The case passes, and every fault that it lists was injected.
     Passes,
     /// The case no longer tests what it did, for this reason.
-    Drifted(String),
+    Drifted(Drift),
+}
+
+/// The reason why a case no longer tests what it did.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error, Serialize, Deserialize)]
+pub enum Drift {
+    /// The code or the simulation has changed, with this effect. A refit may repair the case.
+    #[error("{0}")]
+    Changed(String),
+    /// Two runs of the case differ, first at this event.
+    #[error("nondeterminism: two runs differ: {0}")]
+    Nondeterminism(String),
+    /// The case is open and passes, but was saved on this other processor architecture.
+    #[error("it is from another processor, and only a pass on {0} shows a fix")]
+    OtherProcessor(String),
 }
 
 /// The result of replaying a saved case.
@@ -39,6 +53,9 @@ pub struct Replay {
     pub events: Vec<TraceEvent>,
     /// The machines' names, for `events`.
     pub names: Vec<String>,
+    /// The inputs that differ from the saved ones.
+    #[serde(default)]
+    pub changed: ChangedInputs,
 }
 
 /// A replay, and the search among the case's neighbors that follows if it passes on changed code.
@@ -90,9 +107,7 @@ impl Replay {
         let mark = format!("If you have fixed its bug, run `{program} mark-fixed {shown}`");
         match (self.status, &self.replayed) {
             // Do not suggest `--refit`, which cures neither nondeterminism nor a processor change.
-            (_, Replayed::Drifted(why))
-                if self.is_nondeterministic() || why.starts_with(OTHER_PROCESSOR) =>
-            {
+            (_, Replayed::Drifted(why @ (Drift::Nondeterminism(_) | Drift::OtherProcessor(_)))) => {
                 Err(format!("{shown}: {why}"))
             }
             (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
@@ -115,26 +130,19 @@ impl Replay {
     /// Says why an open case may pass, and what to do. `mark` is the advice to mark it as fixed,
     /// which is left out if only environment variables have changed.
     fn explain_pass(&self, mark: &str) -> String {
-        let inputs = self.story.iter().filter_map(|line| line.strip_prefix(CHANGED_INPUT));
-        let (variables, others): (Vec<_>, Vec<_>) =
-            inputs.partition(|change| change.starts_with(VARIABLE));
-        if variables.is_empty() {
-            return format!("which any change can cause. {mark}");
-        }
-
-        let changes = variables.join("; ");
-        // The line "and 3 more" ends a long list, and names no file.
-        let has_same_files = others.iter().all(|change| change.starts_with("and "));
-        if has_same_files {
-            format!("and {changes}. Restore that to see the failure again")
-        } else {
+        let changes = self.changed.variables.join("; ");
+        if changes.is_empty() {
+            format!("which any change can cause. {mark}")
+        } else if self.changed.has_others {
             format!("and {changes}. {mark}")
+        } else {
+            format!("and {changes}. Restore that to see the failure again")
         }
     }
 
     /// Returns whether two runs of the case differed. [`Replayed::Drifted`] then says how.
     pub fn is_nondeterministic(&self) -> bool {
-        matches!(&self.replayed, Replayed::Drifted(why) if why.starts_with(NONDETERMINISM))
+        matches!(self.replayed, Replayed::Drifted(Drift::Nondeterminism(_)))
     }
 
     /// Returns a note if the digest differs from the saved one. This is informational: only the
@@ -147,28 +155,28 @@ impl Replay {
     }
 }
 
-/// The prefix of a drift's reason when an open case passes on a processor architecture other than
-/// the one that it was saved on.
-pub(crate) const OTHER_PROCESSOR: &str = "it is from another processor";
 /// The reason why an open case has drifted if it passes, and an older simulation has written it.
 const OLDER_SIMULATION: &str =
     "it was saved under an older simulation, so its pass does not show that the bug is fixed";
-/// The prefix of a drift's reason when two runs of the case differ.
-pub(crate) const NONDETERMINISM: &str = "nondeterminism";
 
 impl Replayed {
+    /// Returns the result for a case that has drifted, because of [`Drift::Changed`].
+    pub fn changed(how: impl Into<String>) -> Self {
+        Self::Drifted(Drift::Changed(how.into()))
+    }
+
     /// Compares a verdict with the failure that a case was saved for.
     pub fn of<C>(repro: &Repro<C>, verdict: &Verdict) -> Self {
         match verdict {
             Verdict::Violated(anomaly) if repro.matches(anomaly) => Self::Reproduces,
-            Verdict::Violated(anomaly) => Self::Drifted(format!(
+            Verdict::Violated(anomaly) => Self::changed(format!(
                 "different signature: {}, expected {}",
                 anomaly.signature(),
                 repro.signature
             )),
-            Verdict::Unknown(why) => Self::Drifted(format!("undecided: {why}")),
+            Verdict::Unknown(why) => Self::changed(format!("undecided: {why}")),
             Verdict::Holds if repro.status == Status::Open && repro.is_older() => {
-                Self::Drifted(OLDER_SIMULATION.to_owned())
+                Self::changed(OLDER_SIMULATION)
             }
             Verdict::Holds => Self::Passes,
         }

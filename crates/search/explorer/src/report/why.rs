@@ -2,7 +2,8 @@
 //! similar, and at which step the failure becomes likely.
 
 use super::story::words::{operation, time};
-use checkers::Anomaly;
+use checkers::message::Field;
+use checkers::{Anomaly, field};
 use serde::{Deserialize, Serialize};
 use world::{EventKind, TraceEvent};
 
@@ -94,30 +95,31 @@ impl Futures {
 
 impl Why {
     /// Returns the lines that list the calls and faults that the failure needs.
-    pub fn needs(&self) -> Vec<String> {
+    pub fn needs(&self) -> Vec<Field> {
         let needed = self.parts.iter().filter(|part| part.without == Without::Passes);
-        let mut lines: Vec<_> = needed.map(|part| format!("             {}", part.what)).collect();
+        let mut lines: Vec<_> = needed.map(|part| field!("", "  {}", part.what)).collect();
         if !lines.is_empty() {
             lines.insert(
                 0,
-                "  needs    each of these: without any one of them the run passes".into(),
+                field!("needs", "each of these: without any one of them the run passes"),
             );
         }
         lines
     }
 
     /// Returns the lines that say when the failure became certain, and after which fault and call.
-    pub fn certainty(&self) -> Vec<String> {
+    pub fn certainty(&self) -> Vec<Field> {
         let Some(Turning { before, after }) = self.turning else {
             let always = self.futures.iter().all(|future| future.failed == future.tried);
-            let line = "  certain  from the start: all continuations fail, with no generated fault";
+            let line = "from the start: all continuations fail, with no generated fault";
             let is_certain = always && !self.futures.is_empty();
-            return if is_certain { vec![line.to_owned()] } else { Vec::new() };
+            return if is_certain { vec![field!("certain", "{line}")] } else { Vec::new() };
         };
 
         let past = &self.events[..after.events.min(self.events.len())];
-        let mut lines = vec![format!(
-            "  certain  at {}: {} of {} continuations without further faults fail, and {} of {} \
+        let mut lines = vec![field!(
+            "certain",
+            "at {}: {} of {} continuations without further faults fail, and {} of {} \
              just before",
             time(past.last().map_or(0, |event| event.at)),
             after.failed,
@@ -131,7 +133,7 @@ impl Why {
             format!("{}, {name}: {text}", time(event.at))
         };
         if let Some(fault) = last_fault(past) {
-            lines.push(format!("             after the fault  {}", describe(fault, &fault.text)));
+            lines.push(field!("", "  after the fault  {}", describe(fault, &fault.text)));
         }
         if let Some(call) = past.iter().rfind(|event| event.what == EventKind::Invoke) {
             let ends = [EventKind::Ok, EventKind::Fail, EventKind::Info];
@@ -139,7 +141,7 @@ impl Why {
                 past.iter().any(|event| event.origin == call.origin && ends.contains(&event.what));
             let relation = if has_ended { "after the call " } else { "during the call" };
             let call = describe(call, &operation(&self.events, &call.text));
-            lines.push(format!("             {relation}  {call}"));
+            lines.push(field!("", "  {relation}  {call}"));
         }
         lines
     }

@@ -16,6 +16,14 @@ pub enum Unit {
     PerSecond,
 }
 
+/// Returns the name of a unit in JSON.
+pub fn unit_name(unit: Unit) -> &'static str {
+    match unit {
+        Unit::Nanoseconds => "ns",
+        Unit::PerSecond => "per second",
+    }
+}
+
 /// One measured value.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Sample {

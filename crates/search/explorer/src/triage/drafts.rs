@@ -11,6 +11,7 @@ use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replayed;
 use crate::run::engine::Engine;
 use crate::search::Strategy;
+use checkers::{field, message::Field};
 use node::Map;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -147,13 +148,13 @@ impl Drafts {
     }
 
     /// Saves a finding like [`Drafts::save`], and returns a line that says where it is.
-    pub fn save_and_describe(&self, finding: &Finding) -> String {
+    pub fn save_and_describe(&self, finding: &Finding) -> Field {
         match self.save(finding) {
             Ok(path) if self.saved().values().any(|draft| *draft == path) => {
-                format!("saved    {}, not shrunk yet", path.display())
+                field!("saved", "{}, not shrunk yet", path.display())
             }
-            Ok(path) => format!("known    {} has the same signature", path.display()),
-            Err(error) => format!("unsaved  {error}"),
+            Ok(path) => field!("known", "{} has the same signature", path.display()),
+            Err(error) => field!("unsaved", "{error}"),
         }
     }
 

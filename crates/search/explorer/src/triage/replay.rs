@@ -10,11 +10,12 @@ use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::report::describe::repro_of;
-use crate::report::replayed::{Checked, NONDETERMINISM, OTHER_PROCESSOR, Replay, Replayed};
+use crate::report::replayed::{Checked, Drift, Replay, Replayed};
 use crate::report::story;
 use crate::run::outcome::Outcome;
 use crate::run::traced::Traced;
-use checkers::Verdict;
+use checkers::message::Field;
+use checkers::{Verdict, field};
 use std::path::Path;
 use world::parts::fault_word;
 use world::{Edge, Fault, Place};
@@ -57,7 +58,7 @@ pub(crate) fn check(
         if repro.status == Status::Fixed && runner.properties().has_unstable_events {
             drifted = Some(how);
         } else {
-            replayed = Replayed::Drifted(how);
+            replayed = Replayed::changed(how);
         }
     }
     let mut notes = notes(&run, &filled_in, context.describe_changes(&saved), drifted.as_deref());
@@ -71,7 +72,7 @@ pub(crate) fn check(
         && !as_saved
         && let Err(event) = repeat::check(runner, &repro.case, &run.outcome)
     {
-        replayed = Replayed::Drifted(format!("{NONDETERMINISM}: two runs differ: {event}"));
+        replayed = Replayed::Drifted(Drift::Nondeterminism(event));
         limit = 0;
     }
 
@@ -82,14 +83,14 @@ pub(crate) fn check(
     let mut neighbor = None;
     if let Some(failing) = failing {
         let change = failing.change;
-        notes.push(format!("  nearby   the case passes, but similar case {tried} fails: {change}"));
+        notes.push(field!("nearby", "the case passes, but similar case {tried} fails: {change}"));
         neighbor = repro_of(runner, &failing.case, &failing.run);
         replayed = Replayed::Reproduces;
         case = failing.case;
         run = failing.run;
     } else if tried > 0 {
         let cases = story::plural(tried, "similar case");
-        notes.push(format!("  nearby   {cases} did not have this failure either"));
+        notes.push(field!("nearby", "{cases} did not have this failure either"));
     }
 
     // Code for another architecture takes different paths, so a pass there does not prove a fix.
@@ -97,16 +98,19 @@ pub(crate) fn check(
         && run.outcome.verdict.holds()
         && let Some(processor) = context.other_processor(&saved)
     {
-        let why = format!("{OTHER_PROCESSOR}, and only a pass on {processor} shows a fix");
-        replayed = Replayed::Drifted(why.clone());
-        run.unchecked = Some(why);
+        let why = Drift::OtherProcessor(processor.to_owned());
+        run.unchecked = Some(why.to_string());
+        replayed = Replayed::Drifted(why);
     }
 
+    let mut story = story::tell_run(runner, &run, &case);
+    story.extend(notes.iter().map(Field::to_string));
     let replay = Replay {
         status: repro.status,
         replayed,
         expected_digest: repro.digest,
-        story: [story::tell_run(runner, &run, &case), notes].concat(),
+        story,
+        changed: context.changed_inputs(&saved),
         names: runner.scenario().machine_names(&case),
         outcome: run.outcome,
         events: run.record.events,
@@ -125,17 +129,17 @@ pub(crate) fn check(
 fn notes(
     run: &Traced,
     filled_in: &[String],
-    changed_inputs: Vec<String>,
+    changed_inputs: Vec<Field>,
     drift: Option<&str>,
-) -> Vec<String> {
+) -> Vec<Field> {
     let mut notes = Vec::new();
     if !filled_in.is_empty() {
         let fields = filled_in.join(", ");
-        notes.push(format!("  note     fields missing from the file were set to: {fields}"));
+        notes.push(field!("note", "fields missing from the file were set to: {fields}"));
     }
     notes.extend(changed_inputs);
-    notes.extend(drift.map(|how| format!("  note     {how}")));
-    notes.extend(run.unchecked.iter().map(|why| format!("  unchecked  {why}")));
+    notes.extend(drift.map(|how| field!("note", "{how}")));
+    notes.extend(run.unchecked.iter().map(|why| field!("unchecked", "{why}")));
     notes
 }
 

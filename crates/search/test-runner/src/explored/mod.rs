@@ -8,8 +8,11 @@
 mod report;
 mod search;
 
+#[cfg_attr(not(feature = "processes"), expect(unused_imports, reason = "only scenarios run"))]
+pub(crate) use report::{Reported, Source};
 pub(crate) use search::{Plan, run};
 
+use crate::Scope;
 use crate::caller::Caller;
 use crate::saved::{Replayed, repro_dir, warn};
 use explorer::subject::{OnEngine, Subject};
@@ -98,18 +101,16 @@ fn explore_scenario(
     let expected_faults = budget.expected_faults(&scenario.shape());
     let plan = Plan {
         budget: crate::overrides::apply(budget, expects_pass),
-        shard: None,
-        merged: Vec::new(),
+        scope: selected_seed(call).map_or(Scope::Whole, Scope::Seed),
         expects_pass,
         shrink_time: Some(subject.shrink_time(expects_pass)),
         saved: vec![saved],
         stops_at_saved: false,
         repros,
-        alone: selected_seed(call),
         outlook: Arc::default(),
         caller: Caller::Scenario(call),
     };
-    let is_search = plan.alone.is_none();
+    let is_search = !plan.is_one_seed();
     let explored =
         run(&subject, plan, &AtomicBool::new(false)).unwrap_or_else(|why| panic!("{why}"));
 
@@ -153,7 +154,7 @@ impl Explored {
         }
 
         let mut problems = self.contradicted.clone();
-        problems.extend(self.new_failure().map(|new| self.tell(new)));
+        problems.extend(self.new_failure().map(|new| self.tell(new).to_string()));
         let verdict = self.verdict();
         // A violation is already reported by its case, but an unknown verdict never is.
         let explained = verdict.holds() || verdict.is_violated() && !problems.is_empty();
@@ -163,7 +164,7 @@ impl Explored {
 
         // In a nightly search, a common failure must not hide the rarer ones.
         let later = self.save_later_findings(crate::overrides::has_time_budget());
-        problems.extend(later.into_iter().map(|failure| failure.text));
+        problems.extend(later.into_iter().map(|failure| failure.section.to_string()));
         assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
 
         self.warn_of_open_cases(self.replayed.iter());

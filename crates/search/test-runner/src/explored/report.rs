@@ -2,12 +2,33 @@
 
 use super::Explored;
 use crate::caller::Caller;
-use crate::overview::{Reported, Source};
+use crate::report::{Failure, Saved, Section};
 use crate::watch::print;
 use explorer::page::folder::Folder;
 use explorer::verbosity::{details, is_verbose};
-use explorer::{Counterexample, Finding, page, repro};
+use explorer::{Counterexample, Field, Finding, field, page, repro};
 use std::path::Path;
+
+/// One failure of a report.
+#[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
+pub(crate) struct Reported {
+    pub(crate) signature: String,
+    pub(crate) source: Source,
+    /// Its saved case, as the user should see the path.
+    pub(crate) saved: Option<String>,
+    pub(crate) section: Section,
+}
+
+/// The runs that have shown a failure.
+#[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
+pub(crate) enum Source {
+    /// This many cases of the search.
+    Cases(u64),
+    /// The test's first run, which is no case.
+    FirstRun,
+    /// Only the replay of a saved case.
+    Replay,
+}
 
 impl Explored {
     /// Saves and reports the failures after the first, which are not shrunk. These are all failures
@@ -34,8 +55,14 @@ impl Explored {
         let name = self.caller.title(&self.report.scenario);
         for (signature, path) in unreported {
             let path = self.caller.shown(&path);
-            let text = format!("{name}   VIOLATED   {signature}\n  saved    {path}, not shrunk");
-            reports.push(Reported { signature, source: Source::Cases(1), saved: Some(path), text });
+            let mut section = Section::new(&name, format_args!("VIOLATED   {signature}"));
+            section.fields.push(field!("saved", "{path}, not shrunk"));
+            reports.push(Reported {
+                signature,
+                source: Source::Cases(1),
+                saved: Some(path),
+                section,
+            });
         }
         reports
     }
@@ -45,7 +72,7 @@ impl Explored {
         Reported {
             signature: case.anomaly.signature(),
             source: Source::Cases(finding.count),
-            text: self.tell_with(case, &page::Inside::default()),
+            section: self.tell_with(case, &page::Inside::default()),
             saved: self.save_case(case).ok().map(|path| self.caller.shown(&path)),
         }
     }
@@ -63,67 +90,61 @@ impl Explored {
         let saved = drafts.save(finding).map(|path| self.caller.shown(&path));
 
         let name = self.caller.title(&self.report.scenario);
-        let mut lines = vec![format!("{name}   VIOLATED   {}", finding.anomaly)];
-        lines.extend(drafts.origin(finding).map(|seed| self.caller.rerun_line(seed)));
-        lines.push(match &saved {
-            Ok(path) => format!("  saved    {path}, not shrunk"),
-            Err(error) => format!("  unsaved  {error}"),
+        let mut section = Section::violated(&name, &finding.anomaly);
+        section.lead.extend(drafts.origin(finding).map(|seed| self.caller.rerun_line(seed)));
+        section.fields.push(match &saved {
+            Ok(path) => field!("saved", "{path}, not shrunk"),
+            Err(error) => field!("unsaved", "{error}"),
         });
-
-        let source = Source::Cases(finding.count);
-        Reported { signature, source, saved: saved.ok(), text: lines.join("\n") }
+        Reported { signature, source: Source::Cases(finding.count), saved: saved.ok(), section }
     }
 
-    /// Formats the verdict and the trace of a shrunk case.
-    pub(crate) fn show(&self, exhibit: &Counterexample) -> Vec<String> {
-        let title = explorer::story::title(&exhibit.scenario, exhibit.mutant.as_deref());
-        [exhibit.headline_as(&self.caller.title(&title))]
-            .into_iter()
-            .chain(exhibit.story.iter().cloned())
-            .collect()
+    /// Returns the name of a failing case's test.
+    pub(crate) fn title(&self, case: &Counterexample) -> String {
+        self.caller.title(&explorer::story::title(&case.scenario, case.mutant.as_deref()))
     }
 
     /// Saves the first failure, and returns its report.
-    pub(crate) fn tell(&self, exhibit: &Counterexample) -> String {
+    pub(crate) fn tell(&self, exhibit: &Counterexample) -> Section {
         self.tell_with(exhibit, &self.inside)
     }
 
     /// Saves a failure and its HTML page, and returns its report.
-    fn tell_with(&self, exhibit: &Counterexample, inside: &page::Inside) -> String {
-        let mut lines = self.show(exhibit);
-        if !self.caller.is_scenario()
-            && let Some(why) = inside.why()
-        {
-            lines.splice(1..1, details(why.needs().into_iter().chain(why.certainty())));
-        }
+    fn tell_with(&self, case: &Counterexample, inside: &page::Inside) -> Section {
+        let caller = &self.caller;
+        let path = self.save_case(case);
+        let failure = Failure {
+            title: self.title(case),
+            case,
+            rerun: case.token().map(|seed| caller.seed_command(seed)),
+            saved: path.as_ref().ok().map(|path| Saved {
+                path: caller.shown(path),
+                is_known: !case.is_saved_as(path),
+                replay: caller.replay(path),
+            }),
+        };
 
-        let wants_seed = is_verbose() || self.caller.prefers_seeds();
-        let seed = if wants_seed { exhibit.token() } else { None };
-        if let Some(seed) = seed {
-            lines.insert(1, self.caller.rerun_line(seed));
+        let mut section = failure.section(caller.prefers_seeds());
+        if let Some(why) = inside.why().filter(|_| !caller.is_scenario()) {
+            section.lead.extend(details([why.needs(), why.certainty()].concat()));
         }
-        lines.push(format!("  signature  {}", exhibit.anomaly.signature()));
-
-        let mut replay_command = String::new();
-        match self.save_case(exhibit) {
+        match path {
             Ok(path) => {
-                replay_command = self.caller.replay(&path);
-                self.announce_replaced_draft(exhibit, &path);
-                lines.push(self.saved_line(exhibit, &path));
-                if seed.is_none() || is_verbose() {
-                    lines.push(format!("  replay   {replay_command}"));
-                }
-                lines.extend(self.further_commands(exhibit, &path));
+                self.announce_replaced_draft(case, &path);
+                section.fields.extend(self.further_commands(case, &path));
             }
-            Err(error) => lines.extend([format!("  unsaved  {error}"), exhibit.repro.clone()]),
+            Err(error) => {
+                section.fields.extend([field!("unsaved", "{error}"), Field::plain(&case.repro)]);
+            }
         }
-        lines.extend(self.save_page(exhibit, inside, &replay_command));
+        let replay = failure.saved.map(|saved| saved.replay).unwrap_or_default();
+        section.fields.extend(self.save_page(case, inside, &replay));
 
         // Files saved in CI are discarded, so print the case too.
         if repro::in_ci() {
-            lines.push(exhibit.repro.clone());
+            section.fields.push(Field::plain(&case.repro));
         }
-        lines.join("\n")
+        section
     }
 
     /// Tells the user that the file at `path` has replaced a draft whose path was printed earlier.
@@ -141,53 +162,33 @@ impl Explored {
         }
     }
 
-    /// Names a failure's file. That may be an earlier case with the same signature, which is kept
-    /// instead of the new one.
-    fn saved_line(&self, exhibit: &Counterexample, path: &Path) -> String {
-        let shown = self.caller.shown(path);
-        if exhibit.is_saved_as(path) {
-            format!("  saved    {shown}")
-        } else {
-            format!("  known    {shown}, another case of this signature")
-        }
-    }
-
     /// Suggests the commands that shrink a saved failure further, and that explain it.
-    fn further_commands(&self, exhibit: &Counterexample, path: &Path) -> Vec<String> {
+    fn further_commands(&self, exhibit: &Counterexample, path: &Path) -> Vec<Field> {
         let path = self.caller.shown(path);
         let mut lines = Vec::new();
         if exhibit.cut_short && !self.caller.is_scenario() {
-            lines.push("  note     shrinking stopped early, so a smaller case may exist".into());
-            lines.push(format!("  resume   {}", self.caller.command("shrink", &path)));
+            lines.push(field!("note", "shrinking stopped early, so a smaller case may exist"));
+            lines.push(field!("resume", "{}", self.caller.command("shrink", &path)));
         }
         if self.caller.has_commands() && is_verbose() {
-            lines.push(format!("  why      {}", self.caller.command("why", &path)));
+            lines.push(field!("why", "{}", self.caller.command("why", &path)));
         }
         lines
     }
 
     /// Writes a scenario's HTML page, or any other subject's folder of files about the failure.
     /// Returns the lines that name them.
-    fn save_page(
-        &self,
-        exhibit: &Counterexample,
-        inside: &page::Inside,
-        replay_command: &str,
-    ) -> Vec<String> {
+    fn save_page(&self, case: &Counterexample, inside: &page::Inside, replay: &str) -> Vec<Field> {
         let pages = &self.caller.pages();
-        let mut lines = Vec::new();
-        if exhibit.events.is_empty() {
+        if case.events.is_empty() {
             // The search was stopped before it could record the case.
-            return lines;
-        }
-
-        if !self.caller.is_scenario() {
-            let folder = Folder::of_failure(exhibit, inside, replay_command, pages);
-            lines.extend(self.caller.folder_lines(folder));
-        } else if let Ok(path) = page::save(exhibit, inside, replay_command, pages) {
+            Vec::new()
+        } else if self.caller.is_scenario() {
             // The report is complete without the page, so an error is not shown.
-            lines.extend(details([format!("  view     {}", path.display())]));
+            let page = page::save(case, inside, replay, pages);
+            details(page).map(|path| field!("view", "{}", path.display())).collect()
+        } else {
+            self.caller.folder_lines(Folder::of_failure(case, inside, replay, pages))
         }
-        lines
     }
 }

@@ -5,14 +5,14 @@
 
 use super::{Explored, Files};
 use crate::caller::Caller;
-use crate::failures::Failures;
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved};
 use crate::watch::{Outlook, Watch, print};
+use crate::{Failures, Scope};
 use explorer::abandon::unless_abandoned;
 use explorer::subject::{SavedCase, Subject};
 use explorer::{
-    Broken, Budget, Counterexample, Drafts, Effort, Finding, Progress, Report, SeedToken, Shard,
-    Status, page, printable, repro,
+    Broken, Budget, Counterexample, Drafts, Effort, Finding, Progress, Report, Status, page,
+    printable, repro,
 };
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
@@ -28,10 +28,7 @@ const MAX_TRACES: usize = 12;
 /// How a search runs, and what happens to its failure.
 pub(crate) struct Plan {
     pub(crate) budget: Budget,
-    /// The only shard to run.
-    pub(crate) shard: Option<Shard>,
-    /// The results of shards, which take the place of the search.
-    pub(crate) merged: Vec<String>,
+    pub(crate) scope: Scope,
     pub(crate) expects_pass: bool,
     /// The time limit for shrinking. `None` leaves a failure as it is.
     pub(crate) shrink_time: Option<Duration>,
@@ -41,10 +38,14 @@ pub(crate) struct Plan {
     pub(crate) stops_at_saved: bool,
     /// The directory for new cases.
     pub(crate) repros: PathBuf,
-    /// If set, only this seed runs, once.
-    pub(crate) alone: Option<SeedToken>,
     pub(crate) outlook: Arc<Outlook>,
     pub(crate) caller: Caller,
+}
+
+impl Plan {
+    pub(crate) fn is_one_seed(&self) -> bool {
+        matches!(self.scope, Scope::Seed(_))
+    }
 }
 
 /// Replays a subject's saved cases, searches it until `stop` is set, and shrinks the first failure.
@@ -64,8 +65,14 @@ pub(crate) fn run(
     if explored.report.interrupted {
         return Ok(explored);
     }
-    if let Some(seed) = plan.alone {
-        rerun_seed(subject, seed, &plan.budget, &mut explored)?;
+    if plan.is_one_seed() {
+        let found = crate::search(subject, &plan.budget, &plan.scope, &Progress::default())?;
+        // The trace of a failure is printed with its report instead.
+        if let Some(trace) = found.passing_trace {
+            println!("{}", printable(&trace.join("\n")));
+        }
+        explored.report = found.report;
+        explored.exhibit = found.failure;
         return Ok(explored);
     }
     let ends_search = |failure| !plan.budget.excepts(failure) && plan.budget.stops_at(failure);
@@ -84,27 +91,6 @@ pub(crate) fn run(
     Ok(explored)
 }
 
-/// Runs only the case of one seed. Prints its trace if it does not fail; a failure's trace is
-/// printed with the report instead.
-fn rerun_seed(
-    subject: &dyn Subject,
-    seed: SeedToken,
-    budget: &Budget,
-    explored: &mut Explored,
-) -> Result<(), String> {
-    let Some(rerun) = unless_abandoned(|| subject.rerun(seed, budget)).transpose()? else {
-        explored.report.interrupted = true;
-        return Ok(());
-    };
-
-    if rerun.exhibit.is_none() {
-        println!("{}", printable(&rerun.story.join("\n")));
-    }
-    explored.report = rerun.report;
-    explored.exhibit = rerun.exhibit;
-    Ok(())
-}
-
 /// Searches and shrinks the first failure, while a [`Watch`] shows progress and saves drafts.
 fn search_and_shrink(
     subject: &dyn Subject,
@@ -121,57 +107,49 @@ fn search_and_shrink(
         progress,
         effort,
         outlook: &plan.outlook,
-        shards: plan.shard.map_or(1, Shard::of).into(),
+        shards: if let Scope::Shard(shard) = plan.scope { shard.of().into() } else { 1 },
         stop,
     };
 
     watch.during(|| {
-        let mut report = search(subject, plan, progress, &mut explored.shard)?;
-        if report.broken.is_none() {
-            let failures = Failures { subject, budget: &plan.budget, report: &report };
-            let explained = explain_findings(&failures, plan, effort, stop);
-            explored.exhibit = explained.first;
-            explored.later = explained.later;
-            report.broken = explained.broken;
-        }
-        explored.report = report;
+        let found = crate::search(subject, &plan.budget, &plan.scope, progress)?;
+        let failures = Failures { subject, budget: &plan.budget, report: &found.report };
+        let effort = plan.shrink_time.is_some().then_some(effort);
+        let mut cases = Vec::new();
+        let broken = found.report.broken.clone();
+        let broken = broken.or_else(|| explain(&failures, plan, effort, stop, &mut cases).err());
+
+        let mut cases = cases.into_iter();
+        explored.exhibit = cases.next();
+        explored.later = cases.collect();
+        explored.shard = found.shard;
+        explored.report = found.report;
+        explored.report.broken = broken;
         Ok(())
     })
 }
 
-/// The findings of a search that have run again for their traces.
-#[derive(Default)]
-struct Explained {
-    first: Option<Counterexample>,
-    later: Vec<Counterexample>,
-    /// The defect that has kept a finding from repeating.
-    broken: Option<Broken>,
-}
-
-/// Shrinks and describes the first finding. For a system, also describes the later ones.
-fn explain_findings(
+/// Shrinks the first finding, and adds it to `cases`. For a system, also reruns the later ones, to
+/// get their traces and to tie their faults to events. They are not shrunk, which could take longer
+/// than the search.
+fn explain(
     failures: &Failures<'_>,
     plan: &Plan,
-    effort: &Effort,
+    effort: Option<&Effort>,
     stop: &AtomicBool,
-) -> Explained {
-    let mut explained = Explained::default();
-    let Some(first) = failures.report.findings.first() else { return explained };
-
-    let effort = plan.shrink_time.is_some().then_some(effort);
-    match unless_abandoned(|| failures.explain(first, effort)) {
-        Some(Ok(exhibit)) => explained.first = exhibit,
-        Some(Err(broken)) => explained.broken = Some(broken),
-        None => {}
-    }
-
-    if explained.first.is_some() && matches!(plan.caller, Caller::Command { .. }) {
-        match explain_later(failures, stop) {
-            Ok(later) => explained.later = later,
-            Err(broken) => explained.broken = Some(broken),
+    cases: &mut Vec<Counterexample>,
+) -> Result<(), Broken> {
+    let limit = if matches!(plan.caller, Caller::Command { .. }) { MAX_TRACES } else { 1 };
+    for finding in failures.report.findings.iter().take(limit) {
+        let effort = effort.filter(|_| cases.is_empty());
+        let explained = unless_abandoned(|| failures.explain(finding, effort));
+        let Some(case) = explained.transpose()?.flatten() else { break };
+        cases.push(case);
+        if stop.load(Ordering::Relaxed) {
+            break;
         }
     }
-    explained
+    Ok(())
 }
 
 /// Deletes the surplus drafts of a search that stops at its first failure.
@@ -210,49 +188,6 @@ fn prepare_page(subject: &dyn Subject, explored: &mut Explored) {
     }
 }
 
-/// Runs the plan's search or its shard, or merges the results of all shards.
-fn search(
-    subject: &dyn Subject,
-    plan: &Plan,
-    progress: &Progress,
-    shard_result: &mut Option<String>,
-) -> Result<Report, String> {
-    let searched = unless_abandoned(|| match plan.shard {
-        Some(shard) => {
-            let (report, result) = subject.search_shard(&plan.budget, shard, progress)?;
-            *shard_result = Some(result);
-            Ok(report)
-        }
-        None if plan.merged.is_empty() => Ok(subject.search(&plan.budget, progress)),
-        None => subject.merge(&plan.budget, &plan.merged),
-    });
-
-    // A search still reports if its running cases are abandoned. So if the whole search was
-    // abandoned, it had not started a case yet.
-    searched.unwrap_or_else(|| {
-        let mut report = Report::empty(&subject.name());
-        report.interrupted = true;
-        Ok(report)
-    })
-}
-
-/// Reruns the findings after the first, to get their traces and to tie their faults to events. They
-/// are not shrunk, which could take longer than the search.
-fn explain_later(
-    failures: &Failures<'_>,
-    stop: &AtomicBool,
-) -> Result<Vec<Counterexample>, Broken> {
-    let mut later = Vec::new();
-    for finding in failures.report.findings.iter().take(MAX_TRACES).skip(1) {
-        if stop.load(Ordering::Relaxed) {
-            break;
-        }
-        let Some(case) = failures.explain(finding, None)? else { break };
-        later.push(case);
-    }
-    Ok(later)
-}
-
 /// Returns the signature and the path of each draft besides those of the `kept` findings.
 fn other_drafts(drafts: &Drafts, kept: &[Finding]) -> Vec<(String, PathBuf)> {
     let kept: Vec<String> = kept.iter().map(|finding| finding.anomaly.signature()).collect();
@@ -280,7 +215,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let mut unclaimed = Vec::new();
 
     // A mutant would change the verdicts of the saved cases.
-    if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
+    if !plan.is_one_seed() && plan.budget.narrow.mutant.is_none() {
         replayed = replay_own_cases(subject, plan, &mut report);
 
         let owner = match caller {
@@ -347,7 +282,7 @@ fn prepare_files(subject: &dyn Subject, plan: &Plan, replayed: &[Replayed]) -> F
     let caller = &plan.caller;
     // A single seed's case is not shrunk, so save it in a temporary directory. In the source tree,
     // a smaller case with its signature would later be dropped as a duplicate.
-    let is_temporary = plan.alone.is_some() && plan.repros == repro_dir();
+    let is_temporary = plan.is_one_seed() && plan.repros == repro_dir();
     let repros = if is_temporary { caller.temporary_repros() } else { plan.repros.clone() };
 
     // A new failure counts as a duplicate only of a case that is known to still fail as saved.

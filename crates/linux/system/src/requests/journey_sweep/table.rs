@@ -11,6 +11,7 @@ use super::scenes::{Obstacle, Partner, Scene, journey};
 use super::{JourneySweep, Round, StageId};
 use crate::sweep::steps;
 use explorer::story::plural;
+use explorer::{Field, field};
 use serde::Serialize;
 use serial_oracle::Survey;
 use service::Service;
@@ -185,16 +186,16 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
         warnings.push(format!("replays of the journey leave out {omission}"));
     }
 
-    let mut lines = format_table(&rows, is_planned);
+    let mut lines = Vec::from_iter(format_table(&rows, is_planned).iter().map(Field::plain));
     lines.push(swept(sweep, is_planned.then_some(length), tallies));
     lines.extend(left_out(sweep, &scenes));
 
     // Problems are printed only in place of a pass, so a failure shows the obstacles as warnings.
     let is_violated = |row: &Row| tallies.of(row.name).any(|(own, _)| own == CaseResult::Violated);
     if rows.iter().any(is_violated) {
-        lines.extend(obstacles.iter().map(|obstacle| format!("  warning  {obstacle}")));
+        lines.extend(obstacles.iter().map(|obstacle| field!("warning", "{obstacle}")));
     }
-    lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
+    lines.extend(warnings.iter().map(|warning| field!("warning", "{warning}")));
     let json = serde_json::json!({
         "writes": rows,
         "first_pass": length,
@@ -304,7 +305,7 @@ fn ranges(numbers: &[usize]) -> String {
 
 /// Formats the line that says how far the campaign has got. `length` is the number of cases in the
 /// first pass, or `None` until all of that pass is planned.
-fn swept(sweep: &JourneySweep, length: Option<u64>, tallies: &Tallies) -> String {
+fn swept(sweep: &JourneySweep, length: Option<u64>, tallies: &Tallies) -> Field {
     let share = |done: u64, all: u64| {
         if done < all { format!("{done} of {all}") } else { format!("all {all}") }
     };
@@ -326,30 +327,33 @@ fn swept(sweep: &JourneySweep, length: Option<u64>, tallies: &Tallies) -> String
     if tallies.missed > 0 {
         line += &format!(" · in {}, the step did not occur", tallies.missed);
     }
-    format!("  swept    {line}")
+    field!("swept", "{line}")
 }
 
 /// Returns the lines that say what the first pass leaves out.
-fn left_out(sweep: &JourneySweep, scenes: &[&Scene]) -> Vec<String> {
+fn left_out(sweep: &JourneySweep, scenes: &[&Scene]) -> Vec<Field> {
     let mut lines = Vec::new();
     if let left_out @ 1.. = sweep.pairs.left_out.len() {
         let all = left_out + sweep.pairs.first.len();
-        lines.push(format!(
+        lines.push(Field::plain(format!(
             "  left out of the first pass: {left_out} of {all} pairs of writes, which are far \
              apart or like another pair"
-        ));
+        )));
     }
 
     for traced in scenes.iter().map(|scene| &scene.own.traced) {
         if let extra @ 1.. = steps::commits(&traced.steps).len().saturating_sub(MAX_COMMITS) {
             let commits = plural(extra, "commit");
-            lines.push(format!("  left out of the first pass: {commits} of `{}`", traced.name));
+            lines.push(Field::plain(format!(
+                "  left out of the first pass: {commits} of `{}`",
+                traced.name
+            )));
         }
     }
     if scenes.iter().any(|scene| !scene.own.is_visible) {
-        let hint = "  hint     to show a write, add a GET that already works before it, such as a \
+        let hint = "to show a write, add a GET that already works before it, such as a \
                     list, or print it in `state`";
-        lines.push(hint.to_owned());
+        lines.push(field!("hint", "{hint}"));
     }
     lines
 }

@@ -4,9 +4,7 @@ use super::layout::wrap;
 use super::model::LINE_WIDTH;
 use super::words::servers;
 use crate::run::term::Term;
-
-/// The start of the legend's first line, aligned with the other labels of a report.
-const LABEL: &str = "  legend   ";
+use checkers::field;
 
 /// The verb of a synced write.
 const FORCE: Term = Term::new("force", "a write that is synced to disk");
@@ -34,7 +32,7 @@ pub(super) fn legend(text: &str, names: &[String], terms: &[Term]) -> Vec<String
         entries.extend(word.map(|word| format!("{word}: {}", term.meaning)));
     }
 
-    wrap(LABEL, entries.iter().map(String::as_str), " · ", LINE_WIDTH)
+    wrap(&field!("legend", "").to_string(), entries.iter().map(String::as_str), " · ", LINE_WIDTH)
 }
 
 /// Returns whether `text` contains `word` as a whole word.

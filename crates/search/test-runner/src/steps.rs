@@ -1,11 +1,73 @@
-//! Shrinks and saves the failures of a finished search, for tests, fuzzers and the command line.
+//! The steps that tests, fuzzers and the command line share: search, and then shrink and save what
+//! the search has found.
 
+use explorer::abandon::unless_abandoned;
 use explorer::subject::Subject;
-use explorer::{Broken, Budget, Counterexample, Drafts, Effort, Finding, Report, ReproError};
+use explorer::{
+    Broken, Budget, Counterexample, Drafts, Effort, Finding, Progress, Report, ReproError,
+    SeedToken, Shard,
+};
 use std::path::PathBuf;
 
 /// How many failures of one search are shrunk. Further ones often have the cause of an earlier one.
 const MAX_SHRUNK: usize = 5;
+
+/// The cases that a search runs.
+pub enum Scope {
+    /// All that its budget allows.
+    Whole,
+    /// Only the case of this seed, once.
+    Seed(SeedToken),
+    /// One machine's share.
+    Shard(Shard),
+    /// None, because these are the results of all shards.
+    Merge(Vec<String>),
+}
+
+/// The result of a search, before any failure is shrunk.
+pub struct Found {
+    /// The totals and the findings.
+    pub report: Report,
+    /// For [`Scope::Shard`], the result to merge.
+    pub shard: Option<String>,
+    /// For [`Scope::Seed`], the failure of that run.
+    pub failure: Option<Counterexample>,
+    /// For [`Scope::Seed`], the trace of that run if it has no failure.
+    pub passing_trace: Option<Vec<String>>,
+}
+
+/// Runs the cases of a scope.
+///
+/// # Errors
+/// If the subject has no such seed, cannot be divided into shards, or refuses their results.
+pub fn search(
+    subject: &dyn Subject,
+    budget: &Budget,
+    scope: &Scope,
+    progress: &Progress,
+) -> Result<Found, String> {
+    let bare = |report| Found { report, shard: None, failure: None, passing_trace: None };
+    let found = unless_abandoned(|| match scope {
+        Scope::Whole => Ok(bare(subject.search(budget, progress))),
+        Scope::Seed(seed) => subject.rerun(*seed, budget).map(|rerun| Found {
+            passing_trace: rerun.exhibit.is_none().then_some(rerun.story),
+            failure: rerun.exhibit,
+            ..bare(rerun.report)
+        }),
+        Scope::Shard(shard) => subject
+            .search_shard(budget, *shard, progress)
+            .map(|(report, result)| Found { shard: Some(result), ..bare(report) }),
+        Scope::Merge(shards) => subject.merge(budget, shards).map(bare),
+    });
+
+    // A search still reports if its running cases are abandoned. So if the whole search was
+    // abandoned, it had not finished a case yet.
+    found.unwrap_or_else(|| {
+        let mut report = Report::empty(&subject.name());
+        report.interrupted = true;
+        Ok(bare(report))
+    })
+}
 
 /// The failures of a finished search, one for each signature.
 pub struct Failures<'a> {

@@ -1,16 +1,15 @@
-//! A campaign's report as a line of JSON.
+//! Reports as lines of JSON. `docs/reference/json.md` describes their keys.
 
-use crate::campaign::{Finding, Report};
-use crate::case::repro;
-use crate::run::measure::Unit;
-use checkers::Verdict;
+use super::Failure;
+use explorer::measure::unit_name;
+use explorer::{Finding, Report, Verdict, repro};
 use serde_json::{Value, json};
 
 /// The version of the JSON lines.
 pub const VERSION: u32 = 1;
 
 /// Returns the name of a verdict.
-pub fn verdict(verdict: &Verdict) -> &'static str {
+pub(crate) fn verdict(verdict: &Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",
         Verdict::Unknown(_) => "unknown",
@@ -53,14 +52,43 @@ pub fn report(report: &Report, is_expected: bool) -> Value {
     })
 }
 
+/// Returns the report of a test for which no case has run.
+pub fn without_cases(name: &str, result: &Verdict) -> Value {
+    let mut line = json!({
+        "version": VERSION, "kind": "report", "scenario": name,
+        "cases": 0, "verdict": verdict(result),
+    });
+    if let Verdict::Unknown(why) = result {
+        line["undecided_reason"] = why.clone().into();
+    }
+    line
+}
+
+/// Converts a failure.
+pub fn failure(Failure { case, rerun, saved, .. }: &Failure<'_>) -> Value {
+    json!({
+        "version": VERSION,
+        "kind": "repro",
+        "scenario": case.scenario,
+        "mutant": case.mutant,
+        "seed": case.token().map(|token| token.to_string()),
+        "rerun": rerun,
+        "digest": repro::hex(case.digest),
+        "case": { "seed": case.small_seed.to_string(), "digest": repro::hex(case.small_digest) },
+        "signature": case.anomaly.signature(),
+        "message": case.anomaly.message,
+        "operations": case.after.0,
+        "faults": case.after.1,
+        "shrink_runs": case.runs,
+        "saved": saved.as_ref().map(|saved| &saved.path),
+        "replay": saved.as_ref().map(|saved| &saved.replay),
+    })
+}
+
 fn metrics_json(report: &Report) -> Value {
     let metrics = report.metrics.iter().map(|(metric, histogram)| {
-        let unit = match histogram.unit {
-            Unit::Nanoseconds => "ns",
-            Unit::PerSecond => "per second",
-        };
         let summary = json!({
-            "unit": unit,
+            "unit": unit_name(histogram.unit),
             "samples": histogram.count(),
             "p50": histogram.percentile(50),
             "p90": histogram.percentile(90),

@@ -1,37 +1,31 @@
 //! Results as JUnit XML, which most CI systems display.
 
-use crate::exit::Failure;
 use explorer::{Verdict, repro};
-use process_pool::test_program::Searched;
 use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-/// The name of a suite, unless it is that of one of cargo's test programs.
-pub(crate) const SUITE: &str = "tribunal";
 const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n";
 const END: &str = "</testsuites>\n";
 
 /// The result of one test or scenario.
-#[derive(Clone)]
-pub(crate) struct Case {
-    pub(crate) name: String,
+pub struct Case {
+    /// The name of the test.
+    pub name: String,
     /// Its verdict, unless it has passed.
-    pub(crate) problem: Option<Verdict>,
-    pub(crate) output: String,
-    pub(crate) time: Duration,
+    pub problem: Option<Verdict>,
+    /// Its report as text.
+    pub output: String,
+    /// The real time that it took.
+    pub time: Duration,
 }
 
 impl Case {
-    pub(crate) fn of_test(name: &str, result: Result<&Searched, String>, time: Duration) -> Self {
-        let (problem, output) = match result {
-            Ok(searched) => {
-                ((!searched.passes).then(|| searched.verdict.clone()), searched.text.clone())
-            }
-            Err(why) => (Some(Verdict::Unknown(why.clone())), why),
-        };
-        Self { name: name.to_owned(), problem, output, time }
+    /// Creates the result of a test that has no verdict, because of an error.
+    pub fn of_error(name: &str, why: String, time: Duration) -> Self {
+        let problem = Some(Verdict::Unknown(why.clone()));
+        Self { name: name.to_owned(), problem, output: why, time }
     }
 
     /// Formats it. A violation is a failure, and any other problem an error.
@@ -53,20 +47,29 @@ impl Case {
 }
 
 /// The results of one start of the command line.
-pub(crate) struct Suite {
-    pub(crate) name: String,
+#[derive(Default)]
+pub struct Suite {
+    /// The name of one of cargo's test programs, if the suite is that.
+    pub name: Option<String>,
     /// Identifies the cargo command that has started it. The suites of one such command share a
     /// file, and the first of them replaces the results of an earlier command.
-    pub(crate) invocation: Option<String>,
-    pub(crate) cases: Vec<Case>,
+    pub invocation: Option<String>,
+    /// The results, in order.
+    pub cases: Vec<Case>,
 }
 
 impl Suite {
     /// Writes it to a file, or to a file of its own if the path is a directory or ends with `/`.
-    pub(crate) fn write(&self, path: &Path) -> Result<(), Failure> {
-        let written =
-            if is_directory(path) { self.write_below(path) } else { self.write_file(path) };
-        written.map_err(|error| Failure::file(error.to_string()))
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write(&self, path: &Path) -> io::Result<()> {
+        let is_directory = path.as_os_str().as_encoded_bytes().ends_with(b"/") || path.is_dir();
+        if is_directory { self.write_below(path) } else { self.write_file(path) }
+    }
+
+    fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or("tribunal")
     }
 
     fn write_file(&self, path: &Path) -> io::Result<()> {
@@ -80,7 +83,7 @@ impl Suite {
         // nextest starts a program once for each test, and two packages may name theirs alike.
         let names = Vec::from_iter(self.cases.iter().map(|case| &case.name));
         let id = repro::id(&format!("{:?} {names:?}", std::env::current_dir()?));
-        let file = format!("{}-{id}.xml", self.name.replace("::", "-"));
+        let file = format!("{}-{id}.xml", self.name().replace("::", "-"));
 
         // All doctests have one name, so they share a file.
         self.write_file(&directory.join(file))
@@ -110,7 +113,7 @@ impl Suite {
         let counts = format!(r#"tests="{tests}" failures="{failures}" errors="{errors}""#);
         let time = self.cases.iter().map(|case| case.time).sum::<Duration>().as_secs_f64();
 
-        let name = escape(&self.name);
+        let name = escape(self.name());
         let cases = String::from_iter(self.cases.iter().map(|case| case.xml(&name) + "\n"));
         format!(
             "  <testsuite name=\"{name}\" {counts} time=\"{time:.3}\">\n{cases}  </testsuite>\n"
@@ -118,18 +121,8 @@ impl Suite {
     }
 }
 
-/// Writes a command's only suite, if a path is given.
-pub(crate) fn write(path: Option<&Path>, cases: &[Case]) -> Result<(), Failure> {
-    let suite = Suite { name: SUITE.to_owned(), invocation: None, cases: cases.to_vec() };
-    path.map_or(Ok(()), |path| suite.write(path))
-}
-
-fn is_directory(path: &Path) -> bool {
-    path.as_os_str().as_encoded_bytes().ends_with(b"/") || path.is_dir()
-}
-
 /// Returns whether hiding the path of `--junit` from a test hides nothing else.
-pub(crate) fn has_only_reports(path: &Path) -> bool {
+pub fn has_only_reports(path: &Path) -> bool {
     let mut entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     entries.all(|entry| {
         // Another process may be writing its report.
