@@ -115,18 +115,7 @@ mod tests {
     use node::NodeId;
 
     fn event(what: EventKind, text: &str) -> TraceEvent {
-        TraceEvent {
-            at: 0,
-            node: NodeId(1),
-            incarnation: 1,
-            origin: None,
-            what,
-            peer: None,
-            nth: 0,
-            text: text.to_owned(),
-            digest: 0,
-            source: None,
-        }
+        TraceEvent { incarnation: 1, ..TraceEvent::new(0, NodeId(1), what, text) }
     }
 
     #[test]

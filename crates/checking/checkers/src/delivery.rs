@@ -246,6 +246,13 @@ fn phantom(message: &impl Debug, how: &str) -> Judged {
     Err(anomaly("phantom", format!("{message:?} {how}")))
 }
 
+/// Creates an anomaly about one value. Its message is the value, and then `rest`.
+fn of_value(class: &'static str, value: &impl Debug, rest: String) -> Box<Anomaly> {
+    let mut anomaly = anomaly(class, format!("{value:?} {rest}"));
+    crate::Details::edit(&mut anomaly).value = Some(format!("{value:?}"));
+    anomaly
+}
+
 fn anomaly(class: &'static str, message: String) -> Box<Anomaly> {
     Box::new(Anomaly::new("delivery", class, message))
 }

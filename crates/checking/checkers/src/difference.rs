@@ -1,34 +1,25 @@
-//! How a case of `[requests]` differs from its nearest serial run, as data that travels in an
-//! [`Anomaly`](crate::Anomaly).
+//! How a case of `[requests]` differs from its nearest serial run.
 //!
-//! Entries of `ignore` and the signatures in older files are matched against that data. A saved
-//! case keeps only an anomaly's signature and message, so the data is one labeled field of the
-//! message:
+//! Entries of `ignore` and the signatures in older files are matched against this data. The
+//! anomaly's message shows it too:
 //!
 //! ```text
 //!   differs  state / buy, pay / paid, sold
 //!   earlier  state / pay / paid
+//!   in all   paid, sold, total
 //! ```
-//!
-//! The second line is there if the case differed in another way with less time to settle. Only this
-//! module writes and reads the field. Saved cases contain it, so its format must not change.
-//!
-//! That field describes one result. A line `in all` follows it if the case as a whole differs in
-//! other keys, because an entry of `ignore` must cover them all.
 
+use crate::{Anomaly, Details, field};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::fmt;
 
-const LABEL: &str = "\n  differs  ";
-const EARLIER_LABEL: &str = "  earlier  ";
-const TOTAL_LABEL: &str = "  in all   ";
-/// Separates the kind, the requests and the keys.
-const PART_SEPARATOR: &str = " / ";
 const KEY_SEPARATOR: &str = ", ";
 /// Replaces the separator within a key, so that the key `a, b` cannot pass for `a` and `b`.
 const ESCAPED_SEPARATOR: &str = r",\ ";
 
 /// The kind of result that differs.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Kind {
     /// The state after the requests.
     State,
@@ -54,7 +45,7 @@ impl Kind {
 }
 
 /// A way in which a case differs from a serial run.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Difference {
     /// The kind of result.
     pub kind: Kind,
@@ -64,33 +55,64 @@ pub struct Difference {
     pub keys: Vec<String>,
 }
 
-impl Difference {
-    /// Formats the field for a message, with a leading line break.
-    pub fn to_field(&self) -> String {
-        let requests = self.requests.replace(char::is_control, " ");
-        let field = format!("{LABEL}{}{PART_SEPARATOR}{requests}", self.kind.name());
-        if self.keys.is_empty() { field } else { field + PART_SEPARATOR + &join_keys(&self.keys) }
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} / {}", self.kind.name(), self.requests)?;
+        if self.keys.is_empty() { Ok(()) } else { write!(f, " / {}", join_keys(&self.keys)) }
+    }
+}
+
+/// All that is known about how a case differs.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Differences {
+    /// The difference of the result that the anomaly describes.
+    pub own: Difference,
+    /// How the case differed with less time to settle, if that was in another way.
+    pub earlier: Option<Difference>,
+    /// The keys in which any result differs. An entry of `ignore` must cover them all.
+    pub all_keys: Vec<String>,
+    /// The lines of the message that show the results.
+    pub comparison: String,
+}
+
+/// Returns how an anomaly's case differs from a serial run, if it does.
+pub fn of(anomaly: &Anomaly) -> Option<&Differences> {
+    Details::of(anomaly)?.differences.as_ref()
+}
+
+/// Returns all keys in which an anomaly's case differs from a serial run, if it does.
+pub fn all_keys(anomaly: &Anomaly) -> Option<&[String]> {
+    Some(&of(anomaly)?.all_keys)
+}
+
+/// Adds the lines that show the results, and their difference, to an anomaly.
+pub fn add(anomaly: &mut Anomaly, comparison: String, mut own: Difference, all: BTreeSet<String>) {
+    let has_other_keys = all.iter().ne(&own.keys);
+    let mut all_keys = Vec::from_iter(all);
+    // Users copy these texts from the message, which has them on one line.
+    for text in own.keys.iter_mut().chain(&mut all_keys).chain([&mut own.requests]) {
+        *text = text.replace(char::is_control, " ");
     }
 
-    /// Like [`to_field`](Self::to_field), for a case whose results differ in these keys in all.
-    pub fn to_fields(&self, all: &BTreeSet<String>) -> String {
-        match all.iter().eq(&self.keys) {
-            true => self.to_field(),
-            false => format!("{}\n{TOTAL_LABEL}{}", self.to_field(), join_keys(all)),
-        }
+    anomaly.message += &comparison;
+    anomaly.message += &field!("differs", "{own}").below();
+    if has_other_keys {
+        anomaly.message += &field!("in all", "{}", join_keys(&all_keys)).below();
     }
+    let differences = Differences { own, earlier: None, all_keys, comparison };
+    Details::edit(anomaly).differences = Some(differences);
+}
 
-    /// Returns the difference in a message's field, and then any of its earlier run.
-    pub fn all_in(message: &str) -> Vec<Self> {
-        lines_of(message).filter_map(Self::parse).collect()
-    }
-
-    fn parse(line: &str) -> Option<Self> {
-        let mut parts = line.splitn(3, PART_SEPARATOR);
-        let kind = Kind::named(parts.next()?)?;
-        let requests = parts.next()?.to_owned();
-
-        Some(Self { kind, requests, keys: split_keys(parts.next().unwrap_or_default()) })
+/// Adds to the anomaly of a longer run what differed in the `first` run. Earlier releases reported
+/// only that, so their signatures must still match.
+pub fn add_earlier(anomaly: &mut Anomaly, first: &Anomaly) {
+    let Some(Differences { own: earlier, .. }) = of(first) else { return };
+    let Some(later) = &mut Details::edit(anomaly).differences else { return };
+    if later.own != *earlier {
+        later.earlier = Some(earlier.clone());
+        let line = field!("differs", "{}", later.own).below();
+        let lines = line.clone() + &field!("earlier", "{earlier}").below();
+        anomaly.message = anomaly.message.replacen(&line, &lines, 1);
     }
 }
 
@@ -105,60 +127,4 @@ pub fn join_keys<'a>(keys: impl IntoIterator<Item = &'a String>) -> String {
 pub fn split_keys(list: &str) -> Vec<String> {
     let escaped = list.split(KEY_SEPARATOR).filter(|_| !list.is_empty());
     escaped.map(|key| key.replace(ESCAPED_SEPARATOR, KEY_SEPARATOR)).collect()
-}
-
-/// Returns all keys in which a case differs, if its message has the field.
-pub fn all_keys(message: &str) -> Option<Vec<String>> {
-    let own = Difference::parse(lines_of(message).next()?)?;
-    let mut next_lines = message.split_once(LABEL)?.1.lines().skip(1).take(2);
-    Some(next_lines.find_map(|line| line.strip_prefix(TOTAL_LABEL)).map_or(own.keys, split_keys))
-}
-
-/// Returns whether a message has the field, or quotes one.
-pub fn has_field(message: &str) -> bool {
-    message.contains(LABEL)
-}
-
-/// Returns the lines of a message that show the differing results: those between its first line,
-/// which is a summary, and the field.
-pub fn details_in(message: &str) -> impl Iterator<Item = &str> {
-    let label = LABEL.trim_start_matches('\n').trim_end();
-    message.lines().skip(1).take_while(move |line| !line.starts_with(label))
-}
-
-/// Adds to the message of a longer run what differed in the `first` run. Earlier releases reported
-/// only that, so their signatures must still match.
-pub fn with_earlier(message: &str, first: &str) -> String {
-    match (lines_of(message).next(), lines_of(first).next()) {
-        (Some(line), Some(earlier)) if line != earlier => {
-            let line = format!("{LABEL}{line}");
-            message.replacen(&line, &format!("{line}\n{EARLIER_LABEL}{earlier}"), 1)
-        }
-        _ => message.to_owned(),
-    }
-}
-
-/// Returns the one or two lines of a message's field, without their labels.
-fn lines_of(message: &str) -> impl Iterator<Item = &str> {
-    // The checker writes one field, so a second one is a program's output. Trusting the wrong one
-    // could hide a new bug behind an ignored signature.
-    let rest = message.split_once(LABEL).map(|(_, rest)| rest).filter(|rest| !has_field(rest));
-
-    let mut lines = rest.unwrap_or_default().lines();
-    let own = lines.next();
-    own.into_iter().chain(lines.next().and_then(|line| line.strip_prefix(EARLIER_LABEL)))
-}
-
-#[test]
-fn the_field_keeps_its_saved_format_and_reads_back() {
-    let keys = ["a / b", "city, zip"].map(String::from).into();
-    let later = Difference { kind: Kind::State, requests: "buy, pay".into(), keys };
-    let first = Difference { kind: Kind::Reply, requests: "pay".into(), keys: Vec::new() };
-
-    let message = with_earlier(&format!("wrong{}\n  hint", later.to_field()), &first.to_field());
-    assert_eq!(
-        message,
-        "wrong\n  differs  state / buy, pay / a / b, city,\\ zip\n  earlier  reply / pay\n  hint"
-    );
-    assert_eq!(Difference::all_in(&message), [later, first]);
 }

@@ -37,4 +37,4 @@ pub use linearizable::{
     Report, STEPS, check, check_citing, linearizable, linearizable_within, validate,
 };
 pub use model::{Keyed, Model};
-pub use verdict::{Anomaly, Judged, SearchLimit, Verdict};
+pub use verdict::{Anomaly, Details, Judged, SearchLimit, Verdict};

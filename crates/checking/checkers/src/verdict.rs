@@ -1,5 +1,7 @@
 //! Verdicts and anomalies.
 
+use crate::difference::Differences;
+use crate::isolation::Witness;
 use history::History;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -58,6 +60,61 @@ pub struct Anomaly {
     pub place: Cow<'static, str>,
     /// A human-readable description that names the transactions, nodes and values involved.
     pub message: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    details: Option<Box<Details>>,
+}
+
+/// Facts of an anomaly's message, for the code that needs them. Users read only the message.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Details {
+    /// The signatures of the run's other failures, which match this anomaly too.
+    pub aliases: Vec<String>,
+    /// The `file:line` of a panic.
+    pub location: Option<String>,
+    /// The value that a set or a queue has lost, repeated or made up.
+    pub value: Option<String>,
+    /// How the case differs from a serial run.
+    pub differences: Option<Differences>,
+    /// The transactions and the cycle of an isolation anomaly.
+    pub witness: Option<Witness>,
+    /// The call of each of those transactions, if a client has made it.
+    pub calls: Vec<Option<u32>>,
+}
+
+impl Details {
+    /// Returns an anomaly's details, if it has any.
+    pub fn of(anomaly: &Anomaly) -> Option<&Self> {
+        anomaly.details.as_deref()
+    }
+
+    /// Returns an anomaly's details, to add to them.
+    pub fn edit(anomaly: &mut Anomaly) -> &mut Self {
+        anomaly.details.get_or_insert_default()
+    }
+
+    /// Returns each text of an anomaly that may quote the code under test, and so a secret.
+    pub fn texts(anomaly: &mut Anomaly) -> Vec<&mut String> {
+        let mut texts = vec![anomaly.class.to_mut(), anomaly.place.to_mut(), &mut anomaly.message];
+        let Some(Self { aliases, location, value, differences, witness, calls: _ }) =
+            anomaly.details.as_deref_mut()
+        else {
+            return texts;
+        };
+
+        texts.extend(aliases.iter_mut().chain(location).chain(value));
+        if let Some(Differences { own, earlier, all_keys, comparison }) = differences {
+            for difference in [own].into_iter().chain(earlier) {
+                texts.extend(difference.keys.iter_mut().chain([&mut difference.requests]));
+            }
+            texts.extend(all_keys.iter_mut().chain([comparison]));
+        }
+        if let Some(Witness { transactions, steps, message, .. }) = witness {
+            texts.extend(transactions.iter_mut().flat_map(|named| [&mut named.by, &mut named.did]));
+            texts.extend(steps.iter_mut().map(|step| &mut step.because).chain([message]));
+        }
+        texts
+    }
 }
 
 impl Anomaly {
@@ -72,6 +129,7 @@ impl Anomaly {
             class: class.into(),
             place: Cow::Borrowed(""),
             message: message.into(),
+            details: None,
         }
     }
 

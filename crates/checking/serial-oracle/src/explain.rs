@@ -17,7 +17,7 @@ use crate::sagas::Fate;
 use crate::{Finding, Oracle};
 use checkers::difference::{self, Difference};
 use checkers::message::one_line;
-use checkers::{Anomaly, Verdict};
+use checkers::{Anomaly, Verdict, field};
 use history::requests::{Damage, DamageKind, Entry, Outcome, Part, Reply};
 use std::collections::BTreeSet;
 
@@ -38,22 +38,26 @@ impl Oracle<'_> {
         let log: Vec<Entry> = log.iter().filter(|entry| entry.start < wrong.end).cloned().collect();
 
         let name = self.requests.name(wrong.part);
-        let mut message = headline(wrong, name);
-        message += &self.list_replies(&log);
+        let mut message = self.list_replies(&log);
         let compared = match (self.requests.is_journey, wrong.part.is_state()) {
             (true, true) => "the reads".to_owned(),
             (true, false) => format!("the reply to `{name}`"),
             (false, _) => format!("the output of `{name}`"),
         };
-        message += &format!(
-            "\n  nearest  {}: {compared} in that serial run (-) and here (+){}",
+        message += &field!(
+            "nearest",
+            "{}: {compared} in that serial run (-) and here (+){}",
             self.describe_order(nearest, wrong),
             self.diff(comparison).text()
-        );
+        )
+        .below();
         message += &self.other_statuses(nearest, wrong);
         if comparison.breaks_identity {
-            message += "\n  note     new ids may differ, but this one repeats another, or names \
-                        the wrong row";
+            message += &field!(
+                "note",
+                "new ids may differ, but this one repeats another, or names the wrong row"
+            )
+            .below();
         }
 
         // Signatures of earlier releases are matched against this field.
@@ -72,12 +76,12 @@ impl Oracle<'_> {
                     diff.precise_keys()
                 }
             });
-        message += &difference.to_fields(&keys.collect());
 
         let damage = self.damage(&log, nearest);
-        let mut anomaly = Anomaly::new(CHECKER, damage.class(), message);
+        let mut anomaly = Anomaly::new(CHECKER, damage.class(), headline(wrong, name));
+        difference::add(&mut anomaly, message, difference, keys.collect());
         for hint in self.hints(&log, nearest) {
-            anomaly.message += &format!("\n  hint     {hint}");
+            anomaly.message += &field!("hint", "{hint}").below();
         }
 
         let ended_at = log.iter().map(|entry| entry.end).max().unwrap_or(wrong.end);
@@ -249,7 +253,7 @@ impl Oracle<'_> {
             let is_listed = entry.start < shown.end && !std::ptr::eq(*entry, shown);
             if has_other_status && is_listed && entry.reply.status.is_some() {
                 let name = self.requests.name(entry.part);
-                lines += &format!("\n  note     in that serial run, one `{name}` gets: {status}");
+                lines += &field!("note", "in that serial run, one `{name}` gets: {status}").below();
             }
         }
         lines
@@ -262,7 +266,7 @@ impl Oracle<'_> {
             let title = if lines.is_empty() { "replies" } else { "" };
             let name = self.requests.name(entry.part);
             let again = if matches!(entry.part, Part::Repeat(_)) { " again" } else { "" };
-            lines += &format!("\n  {title:9}{name}{again}: {}", self.describe(entry));
+            lines += &field!(title, "{name}{again}: {}", self.describe(entry)).below();
         }
         lines
     }
@@ -315,5 +319,5 @@ pub(crate) fn describe_failure(reply: &Reply) -> String {
 
 /// Formats what the machines printed during a failed command, as further lines of a message.
 pub(crate) fn quote_log(reply: &Reply) -> String {
-    reply.server_log.iter().map(|line| format!("\n  log      {line}")).collect()
+    reply.server_log.iter().map(|line| field!("log", "{line}").below()).collect()
 }

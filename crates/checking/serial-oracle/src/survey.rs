@@ -26,6 +26,7 @@ use crate::hints::CANCELED_HINT;
 use crate::learning::{Context, Learned};
 use crate::model::{Position, Runs, followed_by};
 use crate::output::ids::Id;
+use checkers::field;
 use checkers::message::one_line;
 use checkers::{Anomaly, Verdict};
 use history::requests::{Entry, Outcome, Part, Reply, Requests, STATE};
@@ -388,7 +389,7 @@ fn check_request_succeeds(
          command, or create what it needs in `setup`. A rerun shows the servers' logs",
         describe_failure(reply)
     );
-    let hint = if may_be_saga { format!("\n  hint     {CANCELED_HINT}") } else { String::new() };
+    let hint = if may_be_saga { field!("hint", "{CANCELED_HINT}").below() } else { String::new() };
     refuse_unless_allowed(allowed, name, &why, &(quote_log(reply) + &hint))
 }
 

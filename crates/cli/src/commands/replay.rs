@@ -91,7 +91,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 }
 
 fn events(replay: &Replay) -> &[TraceEvent] {
-    world::parts::split_history(&replay.events).0
+    world::parts::without_attachments(&replay.events)
 }
 
 /// Prints one machine's log, and returns the exit code.

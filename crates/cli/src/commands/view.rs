@@ -119,7 +119,9 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
     let (path, text, name) = (&case.saved.path, &case.saved.text, &case.header.case.scenario);
     let replay = case.replay(false)?;
     let inside = match format {
-        Format::Html | Format::Json => case.cases.inside(&case.saved).with_story(&replay.story),
+        Format::Html | Format::Json => {
+            case.cases.inside(&case.saved).with_story(&replay.story, &replay.links)
+        }
         _ => Inside::default(),
     };
     let mutant = repros::mutant(text).map(|mutant| mutant.to_string());
@@ -135,7 +137,7 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
             .chain([("digest", repro::hex(replay.outcome.digest))])
             .collect(),
         names: &replay.names,
-        events: world::parts::split_history(&replay.events).0,
+        events: world::parts::without_attachments(&replay.events),
         inside: &inside,
     };
     Ok(format.render(&run, &replay))

@@ -1,6 +1,6 @@
 //! Jepsen's set workload: elements are added and never removed, and reads must see them all.
 
-use super::anomaly;
+use super::of_value;
 use crate::verdict::refusal;
 use crate::{Cite, Judged, Verdict, by_call};
 use history::{Actor, History, Operation, Outcome};
@@ -215,8 +215,8 @@ fn sound<V: Ord + Debug>(
     let mut seen = BTreeSet::new();
     for element in read.elements {
         if !seen.insert(element) {
-            let message = format!("{element:?} appears twice in the read by {}", cite(actor, call));
-            return Err(anomaly("duplicate", message));
+            let message = format!("appears twice in the read by {}", cite(actor, call));
+            return Err(of_value("duplicate", element, message));
         }
         let how = match added.get_mut(element) {
             Some(added) if added.begun < completed => {
@@ -227,8 +227,8 @@ fn sound<V: Ord + Debug>(
             Some(_) => "before it was added",
             None => "and nobody added it",
         };
-        let message = format!("{element:?} is in the read by {}, {how}", cite(actor, call));
-        return Err(anomaly("phantom", message));
+        let message = format!("is in the read by {}, {how}", cite(actor, call));
+        return Err(of_value("phantom", element, message));
     }
     Ok(())
 }
@@ -249,6 +249,6 @@ fn complete<V: Ord + Debug>(
     let by = cite(known.actor, known.call);
     let which = if class == "lost" { "the last read" } else { "a later read" };
     let reader = cite(read.actor, read.call);
-    let message = format!("{element:?} was {how} by {by}, and is not in {which}, by {reader}");
-    Err(anomaly(class, message))
+    let message = format!("was {how} by {by}, and is not in {which}, by {reader}");
+    Err(of_value(class, element, message))
 }

@@ -1,6 +1,6 @@
 //! Jepsen's `total-queue`: every enqueued element is eventually dequeued.
 
-use super::anomaly;
+use super::of_value;
 use crate::models::{QueueOp, QueueRet};
 use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
@@ -94,14 +94,13 @@ impl TotalQueue {
             if dequeued > 0 && begun == 0 {
                 let how =
                     if by.is_some() { "every enqueue of it failed" } else { "nobody enqueued it" };
-                let message = format!("{element:?} was dequeued, and {how}");
-                return Verdict::Violated(*anomaly("phantom", message));
+                let message = format!("was dequeued, and {how}");
+                return Verdict::Violated(*of_value("phantom", element, message));
             }
             if self.exactly_once && dequeued > begun {
-                let message = format!(
-                    "{element:?} was dequeued more often than enqueued: {dequeued} to {begun}"
-                );
-                return Verdict::Violated(*anomaly("duplicate", message));
+                let message =
+                    format!("was dequeued more often than enqueued: {dequeued} to {begun}");
+                return Verdict::Violated(*of_value("duplicate", element, message));
             }
             if acknowledged > dequeued {
                 missing += acknowledged - dequeued;
@@ -111,8 +110,8 @@ impl TotalQueue {
         match lost {
             Some((element, (actor, call))) if missing > unanswered => {
                 let by = cite(actor, call);
-                let message = format!("{element:?} was enqueued by {by}, but never dequeued");
-                Verdict::Violated(*anomaly("lost", message))
+                let message = format!("was enqueued by {by}, but never dequeued");
+                Verdict::Violated(*of_value("lost", element, message))
             }
             Some(_) => Verdict::Unknown(format!(
                 "delivery: elements missing at the end: {missing}; dequeues with an unknown \

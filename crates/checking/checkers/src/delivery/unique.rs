@@ -1,6 +1,6 @@
 //! Jepsen's `unique-ids`: no identifier is issued twice.
 
-use super::anomaly;
+use super::of_value;
 use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::{History, Outcome};
@@ -23,12 +23,9 @@ pub fn unique_ids_citing<Op, V: Ord + Debug>(history: &History<Op, V>, cite: Cit
         let Outcome::Ok(id) = operation.outcome else { continue };
         let (actor, call) = (operation.actor, operation.call);
         if let Some((first, earlier)) = given.insert(id, (actor, call)) {
-            let message = format!(
-                "{id:?} was given to {} and to {}",
-                cite(first, earlier),
-                cite(actor, call)
-            );
-            return Verdict::Violated(*anomaly("duplicate", message));
+            let message =
+                format!("was given to {} and to {}", cite(first, earlier), cite(actor, call));
+            return Verdict::Violated(*of_value("duplicate", id, message));
         }
     }
     if given.is_empty() {

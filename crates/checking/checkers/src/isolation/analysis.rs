@@ -11,7 +11,7 @@ use super::table::{Fate, Table};
 use super::txn::{ListHistory, MicroOp, RwHistory};
 use super::witness::{Witness, of_cycle, of_flaw};
 use super::{Guarantee, Isolation, Level, Phenomenon, list, register, weak};
-use crate::{Anomaly, Cite, SearchLimit, Verdict, by_call};
+use crate::{Cite, SearchLimit, Verdict, by_call};
 use history::sort::SortIndirectly as _;
 use history::{History, Malformed};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -193,13 +193,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
 
     /// Returns the verdict that `witness` refutes `criterion`.
     fn violation(&self, criterion: impl Display, witness: &Witness, cite: Cite<'_>) -> Verdict {
-        let mut witness = witness.clone();
-        for named in &mut witness.transactions {
-            let txn = &self.table.txns[named.op as usize];
-            named.by = cite(txn.actor, txn.call);
-        }
-        let message = format!("not {criterion}.\n{witness}");
-        Verdict::Violated(Anomaly::new("isolation", witness.phenomenon.to_string(), message))
+        super::witness::violation(&self.table, criterion, witness.clone(), cite)
     }
 
     /// Checks the history against a guarantee, which is weaker than snapshot isolation.

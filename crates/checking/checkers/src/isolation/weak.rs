@@ -19,6 +19,7 @@ pub use guarantee::{Guarantee, UnknownGuarantee};
 
 use super::facts::Facts;
 use super::table::Table;
+use super::witness;
 use super::{Level, Phenomenon};
 use crate::{Cite, Verdict};
 use order::{Order, Why};
@@ -45,12 +46,7 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         other => guarantee.is_of_transactions() && other.rules_out(Level::READ_COMMITTED),
     });
     if let Some(flaw) = flaw {
-        let mut witness = super::witness::of_flaw(table, flaw);
-        for named in &mut witness.transactions {
-            let txn = &table.txns[named.op as usize];
-            named.by = cite(txn.actor, txn.call);
-        }
-        return violated(flaw.phenomenon.to_string(), witness.to_string());
+        return Some(witness::violation(table, guarantee, witness::of_flaw(table, flaw), cite));
     }
     let sight = Sight::new(table, facts);
     let mut order = sight.order(facts, &table.txns, &table.writes);

@@ -4,13 +4,15 @@ use super::Phenomenon;
 use super::facts::{Edge, Flaw, Kind};
 use super::table::{Fate, NONE, Table};
 use super::txn::Access;
+use crate::{Anomaly, Cite, Details, Verdict, by_call};
+use history::Actor;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Debug, Write as _};
 use std::hash::Hash;
 
 /// Evidence of a phenomenon.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Witness {
     /// The phenomenon that the witness demonstrates.
     pub phenomenon: Phenomenon,
@@ -25,7 +27,7 @@ pub struct Witness {
 }
 
 /// A transaction of a witness.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Named {
     /// Its name in the witness, such as `T1`.
     pub name: String,
@@ -38,7 +40,7 @@ pub struct Named {
 }
 
 /// One edge of a cycle: the reason why one transaction precedes another.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Step {
     /// The name of the earlier transaction.
     pub before: String,
@@ -78,7 +80,6 @@ impl From<Kind> for Dependency {
     }
 }
 
-// `explorer::page::witness` parses this text and that of `because`, to draw the cycle of a run.
 impl fmt::Display for Witness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "Let:")?;
@@ -133,6 +134,29 @@ pub(super) fn name<K: Debug, V: Debug>(table: &Table<'_, K, V>, txn: u32, at: us
     let record = &table.txns[txn as usize];
     let by = format!("{} (call {})", record.actor, record.call);
     Named { name: format!("T{}", at + 1), op: txn, by, did }
+}
+
+/// Returns the verdict that a witness refutes a criterion.
+pub(super) fn violation<K, V>(
+    table: &Table<'_, K, V>,
+    criterion: impl fmt::Display,
+    mut witness: Witness,
+    cite: Cite<'_>,
+) -> Verdict {
+    let mut calls = Vec::new();
+    for named in &mut witness.transactions {
+        let txn = &table.txns[named.op as usize];
+        named.by = cite(txn.actor, txn.call);
+        // A recorded history is cited by its lines, and its numbers are not the calls of a run.
+        let is_call =
+            matches!(txn.actor, Actor::Client(_)) && named.by == by_call(txn.actor, txn.call);
+        calls.push(is_call.then_some(txn.call));
+    }
+
+    let message = format!("not {criterion}.\n{witness}");
+    let mut anomaly = Anomaly::new("isolation", witness.phenomenon.to_string(), message);
+    *Details::edit(&mut anomaly) = Details { witness: Some(witness), calls, ..Details::default() };
+    Verdict::Violated(anomaly)
 }
 
 pub(super) fn of_flaw<K: Debug, V: Debug>(table: &Table<'_, K, V>, flaw: &Flaw) -> Witness {

@@ -64,7 +64,9 @@ fn the_keys_for_ignore_tell_the_lines_of_a_page_apart() {
     };
     let system = System::new(&[&page(1, 90), &page(2, 80)]);
     let keys = |state: String| match system.judge(&log(&[""], &state)) {
-        Finding::Differs { anomaly, .. } => checkers::difference::all_keys(&anomaly.message),
+        Finding::Differs { anomaly, .. } => {
+            checkers::difference::all_keys(&anomaly).map(<[_]>::to_vec)
+        }
         other => panic!("{other:?}"),
     };
 

@@ -10,16 +10,11 @@ use world::{EventKind, Origin, TraceEvent};
 
 fn event(at: u64, node: u16, what: EventKind, peer: Option<u16>, text: &str) -> TraceEvent {
     TraceEvent {
-        at: at * 1_000_000,
-        node: NodeId(node),
         incarnation: 1,
         origin: Some(Origin::Call(0)),
-        what,
         peer: peer.map(NodeId),
         nth: u32::from(peer.is_some()),
-        text: text.to_owned(),
-        digest: 0,
-        source: None,
+        ..TraceEvent::new(at * 1_000_000, NodeId(node), what, text)
     }
 }
 

@@ -93,7 +93,12 @@ impl Engine for Processes {
         }
     }
 
-    fn narrate(&self, run: &Traced, faults: &[Fault], names: &[String]) -> Option<Vec<String>> {
+    fn narrate(
+        &self,
+        run: &Traced,
+        faults: &[Fault],
+        names: &[String],
+    ) -> Option<explorer::story::Trace> {
         Some(narration::trace(run, faults, names))
     }
 

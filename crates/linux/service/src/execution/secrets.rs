@@ -364,11 +364,8 @@ impl Secrets {
         checker.to_owned() + &self.masked(rest)
     }
 
-    pub(in crate::execution) fn mask_anomaly(
-        &self,
-        Anomaly { class, place, message, .. }: &mut Anomaly,
-    ) {
-        for text in [class.to_mut(), place.to_mut(), message] {
+    pub(in crate::execution) fn mask_anomaly(&self, anomaly: &mut Anomaly) {
+        for text in checkers::Details::texts(anomaly) {
             self.mask(text);
         }
     }
@@ -430,6 +427,10 @@ impl Secrets {
     fn mask_event(&self, event: &mut TraceEvent) {
         let original = event.text.clone();
         self.mask(&mut event.text);
+        event.site.iter_mut().for_each(|site| self.mask(site));
+        if let Some(Tag::File(text) | Tag::History { flags: text }) = &mut event.tag {
+            self.mask(text);
+        }
 
         // A shell reads a line byte by byte, so a secret would appear in pieces too short to
         // recognize. Hide every short read instead. The 2 allows for the surrounding quotes.
@@ -444,10 +445,8 @@ impl Secrets {
         }
 
         // These tags have offsets into the text, which are no longer valid.
-        match event.tag() {
-            Some(Tag::Unsynced { kept, .. }) => event.set_tag(Tag::Unsynced { kept, path: 0..0 }),
-            Some(Tag::Reread { .. }) => event.set_tag(Tag::Reread { path: 0..0 }),
-            _ => {}
+        if let Some(Tag::Unsynced { path, .. } | Tag::Reread { path }) = &mut event.tag {
+            *path = 0..0;
         }
     }
 }

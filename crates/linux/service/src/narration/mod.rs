@@ -16,8 +16,8 @@ mod why;
 pub(crate) use why::explain;
 
 use explorer::engine::Traced;
-use explorer::story::MOST_LINES;
 use explorer::story::parts::{Layout, Line, MAX_LOGS, has_programs, log_events, shorten};
+use explorer::story::{MOST_LINES, Trace};
 use std::collections::BTreeSet;
 use world::{EventKind, Fault, TraceEvent};
 
@@ -27,7 +27,7 @@ const MAX_STARTUP_LOGS: usize = 3;
 const MAX_STARTUP_LINES: usize = 6;
 
 /// Returns the lines of a run's trace. `names` has the name of each machine.
-pub(crate) fn trace(run: &Traced, faults: &[Fault], names: &[String]) -> Vec<String> {
+pub(crate) fn trace(run: &Traced, faults: &[Fault], names: &[String]) -> Trace {
     let events = &run.record.events[..];
     let lines = lines::lines(run, faults, names);
 

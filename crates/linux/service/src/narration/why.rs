@@ -101,9 +101,11 @@ fn describe_action(run: &FailingRun<'_>, event: &TraceEvent) -> Option<String> {
         _ => return None,
     };
 
-    let (data, source_line) = event.text.rsplit_once(" · ").unwrap_or((&event.text, ""));
-    let at = if source_line.is_empty() { "" } else { " at " };
-    Some(format!("{verb}{}{}{at}{source_line}", clip(data, ACTION_WIDTH), receiver(run, event)))
+    let (data, at) = match &event.site {
+        Some(line) => (event.text.replace(&format!(" · {line}"), ""), format!(" at {line}")),
+        None => (event.text.clone(), String::new()),
+    };
+    Some(format!("{verb}{}{}{at}", clip(&data, ACTION_WIDTH), receiver(run, event)))
 }
 
 /// Returns " to" and the receiver of an event's message, or nothing if it has none.

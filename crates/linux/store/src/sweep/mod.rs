@@ -134,8 +134,10 @@ impl Store<'_> {
         found.after = small.case.size();
         found.runs = runs;
         found.cut_short = cut_short;
-        found.story = story.lines();
-        found.events = story.events();
+        let (trace, events) = story.tell();
+        found.story = trace.lines;
+        found.links = trace.links;
+        found.events = events;
         found.names = LANES.map(str::to_owned).into();
         Ok(found)
     }

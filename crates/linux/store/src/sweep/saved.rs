@@ -58,13 +58,15 @@ impl Cases for Store<'_> {
         let saved = parse(case)?;
         let (finding, story) = self.run_saved(&saved);
         let verdict = verdict(finding.as_ref());
+        let (trace, events) = story.tell();
         Ok(Replay {
             status: saved.status,
             replayed: Replayed::of(&saved, &verdict),
             outcome: Outcome { verdict, digest: story.digest(), ..Outcome::unknown(String::new()) },
             expected_digest: saved.digest,
-            story: story.lines(),
-            events: story.events(),
+            story: trace.lines,
+            links: trace.links,
+            events,
             names: LANES.map(str::to_owned).into(),
             changed: Default::default(),
         })

@@ -7,10 +7,12 @@ use crate::options::Contract;
 use crate::run::case::{Case, Process};
 use crate::run::protocol::{Change, ChangeKind, Reply, StepResult, Want, Write};
 use explorer::field;
+use explorer::story::Trace;
 use kernel::Image;
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::hash::Hash as _;
+use std::ops::Range;
 use world::parts::Tag;
 use world::{Digest, EventKind, Origin, TraceEvent};
 
@@ -58,40 +60,35 @@ impl Story {
         digest.value()
     }
 
-    /// Returns the story as lines of text.
-    pub(super) fn lines(&self) -> Vec<String> {
-        let (mut lines, mut rules) = (Vec::new(), BTreeMap::new());
+    /// Returns the story as lines of text, and as events in the lanes [`LANES`].
+    pub(super) fn tell(&self) -> (Trace, Vec<TraceEvent>) {
+        let mut told = Told::default();
+        let mut rules = BTreeMap::new();
         for (nth, (process, reply)) in (1..).zip(&self.processes) {
-            lines.push(format!("  process {nth}"));
+            told.boot = told.events.last().map_or(0, |last| last.at + 1_000_000);
+            told.incarnation = nth as u32;
+            let boot = told.event(0, EventKind::Boot, format!("process {nth}"));
+            told.trace.push(format!("  process {nth}"), boot);
+
+            let mut now = 0;
             for (step, outcome, changes) in steps(process, reply) {
-                let result = outcome.map_or("is interrupted".to_owned(), describe);
-                lines.push(format!("    {} {result}", process.describe(step)));
-                let hidden =
-                    changes.len().saturating_sub(if outcome.is_none() { MAX_CHANGES } else { 0 });
-                if hidden > 0 && outcome.is_none() {
-                    lines.push(format!("      ⋯ {hidden} earlier changes"));
-                }
-                for (index, Change { kind, text, site, .. }) in changes.iter().enumerate() {
-                    let is_error = *kind == ChangeKind::Error;
-                    if is_error || index >= hidden {
-                        lines.push(format!(
-                            "      {}{text}",
-                            if is_error { "I/O ERROR " } else { "" }
-                        ));
-                        lines.extend(site_line("at", site));
-                    }
-                }
+                let end = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
+                told.step(process.describe(step), now..end, outcome, changes);
+                now = end;
             }
-            lines.extend(reply.story.stacks.lines().skip(1).map(|line| format!("    {line}")));
-            lines
-                .extend(self.ending(nth, process).map(|end| format!("    {}", end.to_uppercase())));
-            lines.extend(losses(&reply.story.writes));
+
+            told.trace.extend(reply.story.stacks.lines().skip(1).map(|line| format!("    {line}")));
+            if let Some(end) = self.ending(nth, process) {
+                let fault = told.event(now, EventKind::Fault, end.to_owned());
+                told.trace.push(format!("    {}", end.to_uppercase()), fault);
+            }
+            told.losses(now, &reply.story.writes);
             rules.extend(reply.story.writes.iter().flat_map(|write| write.rules.clone()));
         }
-        lines.extend(
-            rules.iter().map(|(name, meaning)| field!("rule", "{name}: {meaning}").to_string()),
-        );
-        lines
+
+        let rules = rules.iter().map(|(name, meaning)| field!("rule", "{name}: {meaning}"));
+        told.trace.extend(rules.map(|rule| rule.to_string()));
+        (told.trace, told.events)
     }
 
     /// Describes the I/O error of the process with this index.
@@ -130,52 +127,95 @@ impl Story {
             _ => Some("crash"),
         }
     }
+}
 
-    /// Returns the story as events, in the lanes [`LANES`].
-    pub(super) fn events(&self) -> Vec<TraceEvent> {
-        let (mut events, mut calls) = (Vec::<TraceEvent>::new(), 0);
-        for (nth, (process, reply)) in (1..).zip(&self.processes) {
-            let boot = events.last().map_or(0, |last| last.at + 1_000_000);
-            let event = |at: u64, what, call, text: String| {
-                let is_client = matches!(what, EventKind::Invoke | EventKind::Ok | EventKind::Info);
-                let (node, incarnation) =
-                    if is_client { (NodeId(1), 0) } else { (NodeId(0), nth as u32) };
-                let origin = Some(Origin::Call(call));
-                TraceEvent { incarnation, origin, ..TraceEvent::new(boot + at, node, what, text) }
+/// The lines and the events of a story so far.
+#[derive(Default)]
+struct Told {
+    trace: Trace,
+    events: Vec<TraceEvent>,
+    /// The start and the number of the current process.
+    boot: u64,
+    incarnation: u32,
+    /// The number of the current step, among those of all processes.
+    call: u32,
+}
+
+impl Told {
+    /// Adds an event, and returns the link to it. `at` is the time since the process's start.
+    fn event(&mut self, at: u64, what: EventKind, text: String) -> Option<usize> {
+        let is_client = matches!(what, EventKind::Invoke | EventKind::Ok | EventKind::Info);
+        let (node, incarnation) = if is_client { (1, 0) } else { (0, self.incarnation) };
+        let event = TraceEvent::new(self.boot + at, NodeId(node), what, text);
+        self.events.push(TraceEvent {
+            incarnation,
+            origin: Some(Origin::Call(self.call)),
+            ..event
+        });
+        Some(self.events.len() - 1)
+    }
+
+    /// Adds a step. Only an interrupted one, which has no outcome, shows its last changes.
+    fn step(
+        &mut self,
+        name: String,
+        time: Range<u64>,
+        outcome: Option<&StepResult>,
+        changes: &[Change],
+    ) {
+        self.call += 1;
+        let line = format!("    {name} {}", outcome.map_or("is interrupted".to_owned(), describe));
+        let invocation = self.event(time.start, EventKind::Invoke, name);
+        self.trace.push(line, invocation);
+
+        let hidden = changes.len().saturating_sub(if outcome.is_none() { MAX_CHANGES } else { 0 });
+        if hidden > 0 && outcome.is_none() {
+            self.trace.push(format!("      ⋯ {hidden} earlier changes"), None);
+        }
+        for (index, Change { at, kind, text, site, .. }) in changes.iter().enumerate() {
+            let (what, prefix) = match kind {
+                ChangeKind::Write => (EventKind::Persist, ""),
+                ChangeKind::Sync => (EventKind::Force, ""),
+                ChangeKind::Error => (EventKind::Fault, "I/O ERROR "),
             };
-            events.push(event(0, EventKind::Boot, calls, format!("process {nth}")));
-            let mut now = 0;
-            for (step, outcome, changes) in steps(process, reply) {
-                calls += 1;
-                events.push(event(now, EventKind::Invoke, calls, process.describe(step)));
-                for Change { at, kind, text, .. } in changes {
-                    let what = match kind {
-                        ChangeKind::Write => EventKind::Persist,
-                        ChangeKind::Sync => EventKind::Force,
-                        ChangeKind::Error => EventKind::Fault,
-                    };
-                    events.push(event(*at, what, calls, text.clone()));
-                }
-                now = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
-                let is_ok = matches!(outcome, Some(StepResult::Ok | StepResult::Read(_)));
-                let text = outcome.map_or("interrupted".to_owned(), describe);
-                let what = if is_ok { EventKind::Ok } else { EventKind::Info };
-                events.push(event(now, what, calls, text));
-            }
-            if let Some(end) = self.ending(nth, process) {
-                events.push(event(now, EventKind::Fault, calls, end.to_owned()));
-            }
-            for Write { text, path, rules, site, sync } in &reply.story.writes {
-                let what = if rules.is_empty() { EventKind::Mark } else { EventKind::Fault };
-                let parts = [text].into_iter().chain(rules.iter().map(|(_, meaning)| meaning));
-                let parts = parts.chain([sync]).chain(site.first()).filter(|part| !part.is_empty());
-                let mut write =
-                    event(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));
-                write.set_tag(Tag::Unsynced { kept: rules.is_empty(), path: path.clone() });
-                events.push(write);
+            let change = self.event(*at, what, text.clone());
+            if *kind == ChangeKind::Error || index >= hidden {
+                self.trace.push(format!("      {prefix}{text}"), change);
+                self.trace.extend(site_line("at", site));
             }
         }
-        events
+
+        let is_ok = matches!(outcome, Some(StepResult::Ok | StepResult::Read(_)));
+        let what = if is_ok { EventKind::Ok } else { EventKind::Info };
+        self.event(time.end, what, outcome.map_or("interrupted".to_owned(), describe));
+    }
+
+    /// Adds the writes that were unsynced at a power loss, with lines for those that it discarded.
+    fn losses(&mut self, at: u64, writes: &[Write]) {
+        let mut lost = 0;
+        for Write { text, path, rules, site, sync } in writes {
+            let kept = rules.is_empty();
+            let what = if kept { EventKind::Mark } else { EventKind::Fault };
+            let parts = [text].into_iter().chain(rules.iter().map(|(_, meaning)| meaning));
+            let parts = parts.chain([sync]).chain(site.first()).filter(|part| !part.is_empty());
+            let write = self.event(at, what, parts.cloned().collect::<Vec<_>>().join(" · "));
+            let event = self.events.last_mut().expect("it was just added");
+            event.tag = Some(Tag::Unsynced { kept, path: path.clone() });
+
+            lost += usize::from(!kept);
+            if !kept && lost <= MAX_LOST {
+                self.trace.push(format!("      {text}"), write);
+                self.trace.extend(site_line("written at", site));
+                self.trace.push(format!("        {sync}"), None);
+            }
+        }
+
+        if lost > MAX_LOST {
+            self.trace.push(format!("      ⋯ {} more lost writes", lost - MAX_LOST), None);
+        }
+        if let kept @ 1.. = writes.len() - lost {
+            self.trace.push(format!("      other unsynced writes that were kept: {kept}"), None);
+        }
     }
 }
 
@@ -197,22 +237,4 @@ fn first_site(site: &[String]) -> String {
 
 fn site_line(label: &str, site: &[String]) -> Option<String> {
     (!site.is_empty()).then(|| format!("        {label} {}", site.join(" ← ")))
-}
-
-/// Describes what a power loss has discarded.
-fn losses(writes: &[Write]) -> Vec<String> {
-    let (lost, kept): (Vec<_>, Vec<_>) = writes.iter().partition(|write| !write.rules.is_empty());
-    let mut lines = Vec::new();
-    for Write { text, site, sync, .. } in lost.iter().take(MAX_LOST) {
-        lines.push(format!("      {text}"));
-        lines.extend(site_line("written at", site));
-        lines.push(format!("        {sync}"));
-    }
-    if lost.len() > MAX_LOST {
-        lines.push(format!("      ⋯ {} more lost writes", lost.len() - MAX_LOST));
-    }
-    if !kept.is_empty() {
-        lines.push(format!("      other unsynced writes that were kept: {}", kept.len()));
-    }
-    lines
 }

@@ -21,7 +21,7 @@ struct Variant {
 
 impl Store<'_> {
     pub(super) fn why_of(&self, Finding { case, anomaly, .. }: Finding, story: &Story) -> Why {
-        let (signature, events) = (anomaly.signature(), story.events());
+        let (signature, events) = (anomaly.signature(), story.tell().1);
         let is_same = |finding: &Finding| finding.anomaly.signature() == signature;
         let variants = variants(&case, story);
         // Without an operation, a fault may need another place. A fault that is gone has none.
@@ -46,7 +46,7 @@ impl Store<'_> {
         let last_fault = variants.iter().zip(&parts).rfind(|(variant, _)| variant.fault.is_some());
         let last_fault = last_fault.filter(|(_, part)| part.without == Without::Passes);
         let nearest = last_fault.map(|(Variant { what, case, .. }, _)| {
-            let passing = self.story(case).events();
+            let passing = self.story(case).tell().1;
             let first = events.iter().zip(&passing).take_while(|(a, b)| a == b).count();
             Nearest { change: format!("without {what}"), first, events: passing }
         });

@@ -14,7 +14,7 @@
 
 use super::Entry;
 use check::Judgement;
-use checkers::Anomaly;
+use checkers::Details;
 use serde_json::Value;
 use serial_oracle::json;
 use std::collections::BTreeMap;
@@ -24,9 +24,6 @@ const MAX_RELATED: usize = 12;
 
 /// The kinds of operations that the checkers take for reads.
 const READS: [&str; 5] = ["read", "r", "get", "final-read", "read-only txn"];
-
-/// The words that follow the value in a message of the checker `delivery`.
-const VERBS: [&str; 3] = [" was ", " is in ", " appears "];
 
 /// An invocation with its completion.
 struct Operation<'a> {
@@ -59,7 +56,8 @@ impl Operation<'_> {
 /// Returns the calls of the operations that are related to a violation.
 pub(super) fn calls(entries: &[Entry], judgement: &Judgement) -> Vec<u32> {
     let Some(anomaly) = judgement.verdict.anomaly() else { return Vec::new() };
-    let operations = pair_up(entries, judgement, value_of(anomaly));
+    let value = Details::of(anomaly).and_then(|details| details.value.as_deref());
+    let operations = pair_up(entries, judgement, value.map(|value| value.trim_matches('"')));
 
     // An operation that starts after all cited operations have ended cannot explain them.
     let cited = operations.iter().filter(|operation| operation.is_cited);
@@ -136,18 +134,6 @@ fn pair_up<'a>(
     }
 
     operations
-}
-
-/// Returns the value that a violation of delivery is about. Its message starts with that value,
-/// after the key if there is one.
-fn value_of(anomaly: &Anomaly) -> Option<&str> {
-    if anomaly.checker != "delivery" {
-        return None;
-    }
-
-    let end = VERBS.iter().filter_map(|verb| anomaly.message.find(verb)).min()?;
-    let value = anomaly.message[..end].rsplit(": ").next()?;
-    Some(value.trim_matches('"'))
 }
 
 /// Returns whether an argument or a result equals `value`, or is a list that contains it.

@@ -22,7 +22,7 @@ impl<N: Node> World<N> {
             && let Some(event) = self.env.event(EventKind::Fault, node, fault)
         {
             event.text = format!("gone from the log: {}", texts(records).join(", "));
-            event.set_tag(Tag::LostRecords(records.len().try_into().unwrap_or(u16::MAX)));
+            event.tag = Some(Tag::LostRecords(records.len().try_into().unwrap_or(u16::MAX)));
         }
     }
 
@@ -45,7 +45,7 @@ impl<N: Node> World<N> {
         let fault = self.machine(node).host.boot;
         if let Some(event) = self.env.event(EventKind::Fault, node, fault) {
             (event.text, event.peer) = (format!("never {what}: {text}"), peer);
-            event.set_tag(Tag::Prevented);
+            event.tag = Some(Tag::Prevented);
         }
     }
 
@@ -59,7 +59,7 @@ impl<N: Node> World<N> {
                 Waiting::Timer(_) => "a timer".to_owned(),
             };
             event.text = format!("never handled: {text}");
-            event.set_tag(Tag::Prevented);
+            event.tag = Some(Tag::Prevented);
         }
     }
 

@@ -101,7 +101,7 @@ impl<N: Node> World<N> {
         self.env.trace_logs(id, origin);
         if let Some(event) = self.env.event(EventKind::Mark, id, origin) {
             (event.peer, event.text) = (from, text);
-            event.set_tag(Tag::Panic);
+            event.tag = Some(Tag::Panic);
         }
     }
 

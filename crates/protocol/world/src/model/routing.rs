@@ -13,6 +13,7 @@ use super::network::{Drawn, Fate, Late};
 use super::origin::OriginId;
 use crate::fault::set::fault_word;
 use crate::fault::{Address, FaultKind, Faults};
+use crate::trace::Tag;
 use crate::trace::{EventKind, TraceEvent};
 use node::NodeId;
 
@@ -202,6 +203,7 @@ impl Environment {
         self.note(EventKind::Drop, to, origin, &(from, reason), |event| {
             (event.peer, event.nth) = (Some(from), nth);
             event.text = format!("{}: {}", fault_word(reason), text());
+            event.tag = Some(Tag::Dropped(fault_word(reason).to_owned()));
         });
     }
 
@@ -221,6 +223,7 @@ pub const CORRUPT: &str = "corrupt";
 impl TraceEvent {
     /// Returns the reason and the payload that [`Environment::drop_message`] has stored.
     pub fn dropped(&self) -> Option<(&str, &str)> {
-        if self.what == EventKind::Drop { self.text.split_once(": ") } else { None }
+        let Some(Tag::Dropped(reason)) = &self.tag else { return None };
+        Some((reason, self.text.get(reason.len() + ": ".len()..)?))
     }
 }

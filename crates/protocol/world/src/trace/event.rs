@@ -2,6 +2,7 @@
 //! run is being recorded.
 
 use super::digest::Digest;
+use super::tag::Tag;
 use crate::fault::Origin;
 use node::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -78,8 +79,7 @@ pub struct TraceEvent {
     pub what: EventKind,
     /// For a message, the machine at the other end of the link.
     pub peer: Option<NodeId>,
-    /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Some other events
-    /// keep an internal marker here.
+    /// For an arriving or dropped message, its [`nth`](crate::Address::nth).
     pub nth: u32,
     /// A description, usually the `Debug` text of the message, record or timer.
     pub text: String,
@@ -89,13 +89,37 @@ pub struct TraceEvent {
     /// The source line that requested the effect. It is not serialized.
     #[serde(skip)]
     pub source: Option<&'static Location<'static>>,
+    /// The source line of a service's system call, which also ends `text`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
+    /// What the event means beyond its kind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tag: Option<Tag>,
 }
 
 impl TraceEvent {
     /// Creates an event without an origin or a peer, in incarnation 0.
     pub fn new(at: u64, node: NodeId, what: EventKind, text: impl Into<String>) -> Self {
-        let (origin, peer, source, text) = (None, None, None, text.into());
-        Self { at, node, incarnation: 0, origin, what, peer, nth: 0, text, digest: 0, source }
+        Self {
+            at,
+            node,
+            incarnation: 0,
+            origin: None,
+            what,
+            peer: None,
+            nth: 0,
+            text: text.into(),
+            digest: 0,
+            source: None,
+            site: None,
+            tag: None,
+        }
+    }
+
+    /// Sets [`Self::site`], and appends it to the text.
+    pub fn set_site(&mut self, line: &str) {
+        self.text += &format!(" · {line}");
+        self.site = Some(line.to_owned());
     }
 }
 

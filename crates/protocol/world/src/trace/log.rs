@@ -23,12 +23,12 @@ pub(crate) fn take_logs() -> Vec<String> {
 impl TraceEvent {
     /// Returns whether this event is a line that the code under test logged with `tracing`.
     pub fn is_log(&self) -> bool {
-        self.tag() == Some(Tag::Log)
+        self.tag == Some(Tag::Log)
     }
 
     /// Returns whether this event names the input that a node was handling when it panicked.
     pub fn is_panic(&self) -> bool {
-        self.tag() == Some(Tag::Panic)
+        self.tag == Some(Tag::Panic)
     }
 
     /// Returns the name of the event's kind, such as `send` or `log`.
@@ -43,6 +43,6 @@ impl TraceEvent {
     /// Turns this event into a log line.
     pub fn set_log(&mut self, line: String) {
         (self.what, self.text) = (EventKind::Mark, line);
-        self.set_tag(Tag::Log);
+        self.tag = Some(Tag::Log);
     }
 }

@@ -146,7 +146,11 @@ pub fn merge(
         }
         let later = share.digests.iter().copied();
         digest = digest.into_iter().chain(later).reduce(mix);
-        total.append(share.stats.clone());
+        let mut stats = share.stats.clone();
+        for finding in stats.findings.values_mut() {
+            upgrade::message::add_details(&mut finding.anomaly);
+        }
+        total.append(stats);
         // An earlier release may have stopped at a failure that this one ignores.
         if total.last && !total.has_failure(budget) {
             total.last = false;

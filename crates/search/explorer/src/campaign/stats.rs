@@ -46,7 +46,7 @@ pub(super) struct Stats {
     metrics: Map<Cow<'static, str>, Metric>,
     unknown: u64,
     reason: Option<String>,
-    findings: Map<String, Finding>,
+    pub(super) findings: Map<String, Finding>,
     uses: Uses,
     pub(super) swept: Option<Swept>,
     pub(super) broken: Option<Broken>,

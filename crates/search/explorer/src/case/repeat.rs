@@ -123,7 +123,8 @@ enum Detail {
 
 fn describe(index: usize, event: Option<&TraceEvent>, detail: Detail) -> String {
     let Some(event) = event else { return "the end of the run".to_owned() };
-    let TraceEvent { at, node, what, text, peer, origin, nth, incarnation, digest, source } = event;
+    let TraceEvent { at, node, what, text, peer, origin, nth, incarnation, digest, source, .. } =
+        event;
     let mut line =
         format!("event {index}, {:?} on {node}: {what} {text}", Duration::from_nanos(*at));
     line.extend(peer.map(|peer| format!(" (peer {peer})")));

@@ -10,7 +10,7 @@ use checkers::{Verdict, field};
 use html_report::write;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use world::parts::{Tag, split_history};
+use world::parts::{Tag, without_attachments};
 use world::{EventKind, TraceEvent};
 
 /// A failure's folder.
@@ -38,7 +38,7 @@ impl Folder {
         root: &Path,
     ) -> io::Result<Self> {
         let verdict = Verdict::Violated(exhibit.anomaly.clone());
-        let inside = &inside.clone().with_story(&exhibit.story);
+        let inside = &inside.clone().with_story(&exhibit.story, &exhibit.links);
         let run = Run::of_failure(exhibit, &verdict, inside, command);
         Self::write(&run, &exhibit.events, root.join(repro::id(&exhibit.repro)))
     }
@@ -54,15 +54,18 @@ impl Folder {
             command: command.to_owned(),
             facts: vec![("digest", repro::hex(replay.outcome.digest))],
             names: &replay.names,
-            events: split_history(&replay.events).0,
-            inside: &Inside::default().with_story(&replay.story),
+            events: without_attachments(&replay.events),
+            inside: &Inside::default().with_story(&replay.story, &replay.links),
         };
         Self::write(&run, &replay.events, root.join(file.file_stem().unwrap_or_default()))
     }
 
     fn write(run: &Run<'_>, events: &[TraceEvent], path: PathBuf) -> io::Result<Self> {
         let kept = write_test_files(events, &path)?;
-        let history = split_history(events).1.and_then(|text| text.split_once('\n'));
+        let history = events.iter().rev().find_map(|event| match &event.tag {
+            Some(Tag::History { flags }) => Some((flags, &event.text)),
+            _ => None,
+        });
         match history {
             Some((_, lines)) => write(&path.join("history.jsonl"), lines)?,
             None => write(&path.join("history.txt"), &operations(run))?,
@@ -107,17 +110,17 @@ impl Folder {
 /// Writes the files that are attached to a run into its folder, and returns their paths there.
 fn write_test_files(events: &[TraceEvent], folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut kept = Vec::new();
-    for event in events.iter().filter(|event| event.tag() == Some(Tag::File)) {
-        let Some((name, text)) = event.text.split_once('\n') else { continue };
+    for event in events {
+        let Some(Tag::File(name)) = &event.tag else { continue };
         let parts = Path::new(name).components();
         let mut path =
             PathBuf::from_iter(parts.filter(|part| matches!(part, Component::Normal(_))));
 
         // The folder's own files have these names.
-        if ["history.txt", "messages.txt", "page.html", "tester.log"].contains(&name) {
+        if ["history.txt", "messages.txt", "page.html", "tester.log"].contains(&name.as_str()) {
             path = format!("test-{name}").into();
         }
-        write(&folder.join(&path), text)?;
+        write(&folder.join(&path), &event.text)?;
         kept.push(path);
     }
     Ok(kept)

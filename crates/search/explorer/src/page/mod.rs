@@ -3,7 +3,6 @@
 mod cut;
 pub mod folder;
 mod sources;
-mod story_links;
 mod witness;
 
 use crate::any::AnyScenario;
@@ -12,13 +11,12 @@ use crate::report::counterexample::{Counterexample, seed_flags};
 use crate::report::story;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
-use checkers::Verdict;
+use checkers::{Details, Verdict};
 use cut::Cut;
 use html_report::write;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use witness::Proof;
-use world::parts::{Tag, split_history};
+use world::parts::{Tag, without_attachments};
 use world::{EventKind, TraceEvent};
 
 /// A run to show as a page.
@@ -45,6 +43,8 @@ pub struct Inside {
     why: Option<Why>,
     states: Vec<Seen>,
     story: Vec<String>,
+    /// The event of each of the story's lines. Notes at its end have no entry.
+    links: Vec<Option<usize>>,
 }
 
 impl Inside {
@@ -57,7 +57,7 @@ impl Inside {
         Self {
             why: scenario.why(path, text).ok().flatten(),
             states: scenario.look(path, text).unwrap_or_default(),
-            story: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -68,8 +68,8 @@ impl Inside {
 
     /// Adds the lines of the run's story, with which the page then opens.
     #[must_use]
-    pub fn with_story(self, story: &[String]) -> Self {
-        Self { story: story.to_vec(), ..self }
+    pub fn with_story(self, story: &[String], links: &[Option<usize>]) -> Self {
+        Self { story: story.to_vec(), links: links.to_vec(), ..self }
     }
 
     /// Returns the explanation of the failure.
@@ -86,13 +86,13 @@ impl Run<'_> {
             Verdict::Unknown(why) => ("unknown", why.clone()),
             Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
         };
-        let proof = self.verdict.anomaly().and_then(Proof::parse);
-        let invocations = proof.as_ref().map(|proof| proof.invocations(self.events, self.names));
+        let details = self.verdict.anomaly().and_then(Details::of);
+        let invocations = details.map(|details| witness::invocations(details, self.events));
         let invocations = invocations.unwrap_or_default();
         let places = self.places().into_iter().chain(invocations.iter().flatten().copied());
 
-        let links = story_links::find(&self.inside.story, self.events, self.names);
-        let cut = Cut::new(self.events.len(), places, &links);
+        let cut = Cut::new(self.events.len(), places, &self.inside.links);
+        let links = self.inside.links.iter().copied().chain(std::iter::repeat(None));
         let lines = self.inside.story.iter().zip(links).map(
             |(text, link)| json!({ "text": text, "event": link.map(|index| cut.place(index)) }),
         );
@@ -119,7 +119,7 @@ impl Run<'_> {
             "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
             "why": self.inside.why.as_ref().map(|of| why(of, self.events, &cut)),
-            "evidence": proof.map(|proof| proof.to_json(&invocations, &cut)),
+            "evidence": details.and_then(|details| witness::to_json(details, &invocations, &cut)),
         })
     }
 
@@ -151,7 +151,7 @@ fn event(event: &TraceEvent) -> Value {
         event.incarnation,
         event.kind_name(),
         event.peer.map_or(-1, |peer| i32::from(peer.0)),
-        if event.tag().is_some() { 0 } else { event.nth },
+        event.nth,
         event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
         event.text,
         source(event).unwrap_or_default(),
@@ -162,7 +162,7 @@ fn event(event: &TraceEvent) -> Value {
 
 /// Returns the page's `Damage` of an event.
 fn damage(event: &TraceEvent) -> Option<Value> {
-    match event.tag()? {
+    match event.tag.as_ref()? {
         Tag::Prevented => Some(json!({ "prevented": true })),
         Tag::LostRecords(count) => Some(json!({ "lostRecords": count })),
         Tag::Unsynced { kept, path } => {
@@ -170,19 +170,7 @@ fn damage(event: &TraceEvent) -> Option<Value> {
             let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
             Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))
         }
-        Tag::Log
-        | Tag::Panic
-        | Tag::Program
-        | Tag::Reread { .. }
-        | Tag::Cited
-        | Tag::Hold
-        | Tag::Stall
-        | Tag::Preemption
-        | Tag::Claim
-        | Tag::File
-        | Tag::History
-        | Tag::Transaction
-        | Tag::Backlog(_) => None,
+        _ => None,
     }
 }
 
@@ -244,7 +232,7 @@ pub fn save(
 ) -> std::io::Result<PathBuf> {
     let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
     let verdict = Verdict::Violated(exhibit.anomaly.clone());
-    let inside = &inside.clone().with_story(&exhibit.story);
+    let inside = &inside.clone().with_story(&exhibit.story, &exhibit.links);
     write(&path, &Run::of_failure(exhibit, &verdict, inside, command).html())?;
     Ok(path)
 }
@@ -266,7 +254,7 @@ impl<'a> Run<'a> {
                 .chain([("digest", repro::hex(exhibit.small_digest))])
                 .collect(),
             names: &exhibit.names,
-            events: split_history(&exhibit.events).0,
+            events: without_attachments(&exhibit.events),
             inside,
         }
     }

@@ -41,6 +41,9 @@ pub struct Counterexample {
     pub small_digest: u64,
     /// The lines of the trace.
     pub story: Vec<String>,
+    /// The index in `events` of the event that each line of the trace describes, if any.
+    #[serde(default)]
+    pub links: Vec<Option<usize>>,
     /// Every event of the shrunk case's run.
     pub events: Vec<TraceEvent>,
     /// The machines' names, for `events`.
@@ -93,7 +96,7 @@ pub fn without_origin(case: Counterexample) -> Counterexample {
 
 /// Formats the size of a shrunk case, as in `2 ops, 0 faults, 1 hold`.
 pub fn size(case: &Counterexample) -> String {
-    let count = |tag| case.events.iter().filter(|event| event.tag().as_ref() == Some(tag)).count();
+    let count = |tag| case.events.iter().filter(|event| event.tag.as_ref() == Some(tag)).count();
 
     // A case does not list a stall among its faults. Count it as one, since it acts as a pause.
     let (calls, faults) = case.after;
@@ -133,6 +136,7 @@ pub fn bare(scenario: String, seed: Seed, digest: u64, anomaly: Anomaly) -> Coun
         small_seed: seed,
         small_digest: digest,
         story: Vec::new(),
+        links: Vec::new(),
         events: Vec::new(),
         names: Vec::new(),
         repro: String::new(),

@@ -15,7 +15,7 @@ use checkers::{Anomaly, field};
 /// Describes a campaign of one case, whatever its verdict. `flags` run that case again.
 pub(crate) fn describe_single(runner: Runner<'_>, single: Single, flags: &[String]) -> Rerun {
     let Single { case, run, report } = single;
-    let story = story::tell_run(runner, &run, &case);
+    let story = story::tell_run(runner, &run, &case).lines;
 
     let failure = describe(runner, unshrunk(runner, case), run);
     let new_failure = failure.filter(|_| report.known.is_empty());
@@ -34,12 +34,12 @@ pub(crate) fn describe(
     shrunk: Shrunk<AnyCase>,
     run: Traced,
 ) -> Option<Counterexample> {
-    let story = story::tell_run(runner, &run, &shrunk.case);
+    let story::Trace { lines: story, links } = story::tell_run(runner, &run, &shrunk.case);
     let repro = repro_of(runner, &shrunk.case, &run)?;
     let Traced { outcome, record, .. } = run;
 
     let bare = bare(runner, shrunk, outcome.verdict.anomaly()?, outcome.digest);
-    Some(Counterexample { story, events: record.events, repro, ..bare })
+    Some(Counterexample { story, links, events: record.events, repro, ..bare })
 }
 
 /// Describes a failing case whose recorded run was abandoned. Returns `None` if it cannot be saved.

@@ -49,6 +49,9 @@ pub struct Replay {
     pub expected_digest: String,
     /// The lines of the trace.
     pub story: Vec<String>,
+    /// The index in `events` of the event that each line of the trace describes, if any.
+    #[serde(default)]
+    pub links: Vec<Option<usize>>,
     /// Every event.
     pub events: Vec<TraceEvent>,
     /// The machines' names, for `events`.

@@ -150,7 +150,12 @@ pub trait Engine: Debug + Send + Sync {
     /// Returns the lines of a run's trace, if its events are not those of a protocol. `faults` are
     /// those of its case, and `names` has the name of each machine.
     #[doc(hidden)]
-    fn narrate(&self, _run: &Traced, _faults: &[Fault], _names: &[String]) -> Option<Vec<String>> {
+    fn narrate(
+        &self,
+        _run: &Traced,
+        _faults: &[Fault],
+        _names: &[String],
+    ) -> Option<crate::story::Trace> {
         None
     }
 

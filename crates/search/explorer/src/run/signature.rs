@@ -6,8 +6,7 @@
 //! A failure is named after its first cause. Its message has the signature of a consequence, such
 //! as the exit that follows a panic, as an *alias*, which matches too.
 
-use checkers::Anomaly;
-use checkers::difference;
+use checkers::{Anomaly, Details, difference, field};
 
 /// The start of a panic's signature.
 pub(crate) const PREFIX: &str = "panic / panic / ";
@@ -15,9 +14,6 @@ pub(crate) const PREFIX: &str = "panic / panic / ";
 const WITH_MESSAGE: &str = " ~ ";
 /// Starts a pattern's last part, which lists the only keys in which a case may differ.
 const ONLY_KEYS: &str = "differs only in: ";
-const MARKER: &str = "panics at ";
-/// The start of a message's line with an alias.
-const ALIAS: &str = "  alias    ";
 /// The start of the message of a test that has returned an error.
 pub(crate) const RETURNED: &str = "the test returned Err(";
 /// The maximum number of characters of a message that go into a signature.
@@ -25,8 +21,10 @@ const MAX_CHARS: usize = 100;
 
 /// Creates the anomaly of a panic at `location`, which is `file:line`. `who` may be empty.
 pub fn panic_anomaly(who: &str, location: &str, message: &str) -> Anomaly {
-    let text = format!("{who} {MARKER}{location}: {message}").trim_start().to_owned();
-    Anomaly::new("panic", "panic", text).with_place(place(location, message))
+    let text = format!("{who} panics at {location}: {message}").trim_start().to_owned();
+    let mut anomaly = Anomaly::new("panic", "panic", text).with_place(place(location, message));
+    Details::edit(&mut anomaly).location = Some(location.to_owned());
+    anomaly
 }
 
 /// Formats the location of a panic. A crate has many files with these two names, so they keep
@@ -59,21 +57,23 @@ pub fn error_anomaly(error: &str) -> Anomaly {
 
 /// Adds a later failure to the one that has caused it. `text` describes the later one.
 pub fn add_consequence(cause: &mut Anomaly, text: &str, consequence: &Anomaly) {
-    cause.message += &format!("\n  then     {text}");
+    cause.message += &field!("then", "{text}").below();
+    Details::edit(cause).aliases.extend(with_aliases(consequence).into_iter().skip(1));
     add_alias(cause, consequence);
 }
 
 /// Makes an anomaly match the signature of another failure of its run too.
 pub fn add_alias(anomaly: &mut Anomaly, other: &Anomaly) {
     if other.signature() != anomaly.signature() {
-        anomaly.message += &format!("\n{ALIAS}{}", other.signature());
+        anomaly.message += &field!("alias", "{}", other.signature()).below();
+        Details::edit(anomaly).aliases.push(other.signature());
     }
 }
 
 /// Returns an anomaly's signature, and its aliases.
 pub(crate) fn with_aliases(anomaly: &Anomaly) -> Vec<String> {
-    let aliases = anomaly.message.lines().filter_map(|line| line.strip_prefix(ALIAS));
-    [anomaly.signature()].into_iter().chain(aliases.map(str::to_owned)).collect()
+    let aliases = Details::of(anomaly).into_iter().flat_map(|details| details.aliases.clone());
+    [anomaly.signature()].into_iter().chain(aliases).collect()
 }
 
 /// Returns the last part of the signature of a panic at `location`, which is `file:line`.
@@ -84,14 +84,9 @@ pub(crate) fn place(location: &str, message: &str) -> String {
     }
 }
 
-/// Splits the description of a panic into its location and its message.
-pub(crate) fn split(description: &str) -> Option<(&str, &str)> {
-    description.split_once(MARKER)?.1.split_once(": ")
-}
-
 /// Returns the `file:line` of a panic, or `None` for any other anomaly.
 pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
-    Some(split(&anomaly.message).filter(|_| anomaly.checker == "panic")?.0)
+    Details::of(anomaly)?.location.as_deref()
 }
 
 /// Returns whether an anomaly has this signature, or has it as an alias.
@@ -128,9 +123,9 @@ pub fn is_limited_to_keys(text: &str) -> bool {
 pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
     if let Some((rest, keys)) = pattern.split_once(&format!("{WITH_MESSAGE}{ONLY_KEYS}")) {
         let accepted = difference::split_keys(keys);
-        let is_covered = |keys: Vec<String>| keys.iter().all(|key| accepted.contains(key));
+        let is_covered = |keys: &[String]| keys.iter().all(|key| accepted.contains(key));
         return matches_pattern(anomaly, rest)
-            && difference::all_keys(&anomaly.message).is_some_and(is_covered);
+            && difference::all_keys(anomaly).is_some_and(is_covered);
     }
 
     let mut splits = pattern.match_indices(WITH_MESSAGE).map(|(at, _)| pattern.split_at(at));

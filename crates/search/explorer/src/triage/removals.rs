@@ -15,7 +15,7 @@ use crate::run::outcome::Outcome;
 use crate::shrink::drop_call;
 use checkers::{Anomaly, Verdict};
 use node::NodeId;
-use world::parts::split_history;
+use world::parts::without_attachments;
 use world::{EventKind, Fault, Kind, Origin, Place, Seed, TraceEvent, describe_with};
 
 /// A recorded run that fails, with the means to run variants of its case.
@@ -67,7 +67,7 @@ pub struct Variant {
 /// Records a run, without its attached history.
 fn record(runner: Runner<'_>, case: &AnyCase) -> (Outcome, Vec<TraceEvent>) {
     let (outcome, mut record) = runner.record(case);
-    record.events.truncate(split_history(&record.events).0.len());
+    record.events.truncate(without_attachments(&record.events).len());
     (outcome, record.events)
 }
 

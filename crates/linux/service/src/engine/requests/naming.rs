@@ -96,8 +96,8 @@ impl Name {
         // The same requests may also have a worse bug, which an `ignore` entry with only the
         // signature would hide. So the suggested entry also lists the keys that differ.
         let mut entry = format!("signature = {}", toml::Value::from(anomaly.signature()));
-        if let Some(keys) = difference::all_keys(&anomaly.message) {
-            entry += &format!(", differs = {}", toml::Value::from(keys));
+        if let Some(keys) = difference::all_keys(anomaly) {
+            entry += &format!(", differs = {}", toml::Value::from(keys.to_vec()));
         }
 
         // The line must start the file, or TOML puts it in the last table.

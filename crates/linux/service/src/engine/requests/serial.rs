@@ -16,7 +16,7 @@ use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots
 use crate::scenario::sweep::{self, Insight};
 use crate::scenario::text::parse_case;
 use crate::scenario::{Service, ServiceCase, scenes};
-use checkers::difference::with_earlier;
+use checkers::difference::add_earlier;
 use checkers::{Anomaly, Verdict};
 use explorer::campaign::Rank;
 use explorer::output::one_line;
@@ -125,7 +125,7 @@ impl<'a> CaseRuns<'a> {
         }
 
         let mut anomaly = later.anomaly.clone();
-        anomaly.message = with_earlier(&anomaly.message, &first.message);
+        add_earlier(&mut anomaly, first);
         ran.outcome.verdict = Verdict::Violated(anomaly);
         ran.horizon = Some(nanos(later.decided_at));
         Some(ran)

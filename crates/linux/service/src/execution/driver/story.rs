@@ -11,6 +11,7 @@ use explorer::Sample;
 use explorer::output::one_line;
 use node::NodeId;
 use world::EventKind;
+use world::parts::Tag;
 
 /// The controls for a run's story, and the campaign's statistics.
 #[derive(Clone, Copy)]
@@ -45,7 +46,8 @@ impl StoryHandle<'_> {
     /// Attaches a history to the run, with the flags of `tribunal check` for its model, so that a
     /// user can check the saved history again.
     pub fn keep_history(self, flags: &str, lines: &str) {
-        self.shared.state().driven.history = Some(format!("{flags}\n{lines}"));
+        self.shared.state().driven.history =
+            Some((Tag::History { flags: flags.to_owned() }, lines.to_owned()));
     }
 
     /// Records that the verdict cites the operation of a call. A run has thousands of events, and

@@ -137,7 +137,7 @@ impl State {
         let (text, path) = write.describe();
         self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
         if let Some(event) = self.trace.events.last_mut() {
-            event.set_tag(Tag::Unsynced { kept, path });
+            event.tag = Some(Tag::Unsynced { kept, path });
         }
         if kept {
             return;

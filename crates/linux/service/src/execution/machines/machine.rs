@@ -166,7 +166,7 @@ impl State {
         let text = format!("incarnation {incarnation}{suffix}{changes}");
         self.note(EventKind::Boot, node, Some(origin), &incarnation, || text);
         if is_program && let Some(event) = self.trace.events.last_mut() {
-            event.set_tag(Tag::Program);
+            event.tag = Some(Tag::Program);
         }
 
         self.findings.add(if is_program { Fact::Program } else { Fact::Closure });

@@ -29,8 +29,8 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) varies_starts: bool,
     /// Whether any call can be removed without changing the others, as when clients read `PLAN`.
     pub(in crate::execution) reads_plan: bool,
-    /// The text of [`Tag::History`](world::parts::Tag::History).
-    pub(in crate::execution) history: Option<String>,
+    /// The history to attach, with its tag.
+    pub(in crate::execution) history: Option<(world::parts::Tag, String)>,
     /// The calls that a history's checker has cited.
     pub(in crate::execution) cited: Vec<u32>,
     /// The calls that the printed trace shows to explain the cited ones.

@@ -105,7 +105,7 @@ impl Input {
 
     /// Returns the kind of the case's fault to which an event belongs.
     pub(in crate::execution) fn fault_kind(&self, event: &TraceEvent) -> Option<FaultKind> {
-        if event.tag() == Some(Tag::Stall) {
+        if event.tag == Some(Tag::Stall) {
             return Some(FaultKind::Pause);
         }
 

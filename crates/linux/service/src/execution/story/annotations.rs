@@ -63,10 +63,10 @@ impl State {
 
         // Attachments come last, so that none of the steps above takes them for a machine's events.
         for (path, text) in std::mem::take(&mut self.trace.files) {
-            attach(events, Tag::File, format!("{path}\n{text}"));
+            attach(events, Tag::File(path), text);
         }
-        if let Some(history) = self.driven.history.take() {
-            attach(events, Tag::History, history);
+        if let Some((tag, history)) = self.driven.history.take() {
+            attach(events, tag, history);
         }
     }
 
@@ -114,7 +114,7 @@ impl State {
         for event in events.iter_mut().filter(|event| event.what == EventKind::Invoke) {
             let Some(Origin::Call(id)) = event.origin else { continue };
             if calls.contains(&id) {
-                event.set_tag(Tag::Cited);
+                event.tag = Some(Tag::Cited);
             } else if verdict.is_violated() && self.driven.related.contains(&id) {
                 event.data = Some(EventData::Story(Meaning::Related));
             }
@@ -126,7 +126,7 @@ impl State {
 /// only if its shrinking was interrupted.
 fn fold_preemptions(events: &mut [RunEvent]) {
     let is_listed = |event: &&mut RunEvent| {
-        event.what == EventKind::Fault && event.tag() == Some(Tag::Preemption)
+        event.what == EventKind::Fault && event.tag == Some(Tag::Preemption)
     };
     for event in events.iter_mut().filter(is_listed).rev().skip(MAX_PREEMPTIONS) {
         event.what = EventKind::Mark;
@@ -148,12 +148,14 @@ fn add_claims(
     let Some(conflict) = &findings.invariants.conflict else { return };
 
     for claim in &conflict.claims {
-        let source = if claim.source.is_empty() { "" } else { &format!(" · {}", claim.source) };
-        let text = format!("{}: {}{source}", conflict.subject, claim.value);
+        let text = format!("{}: {}", conflict.subject, claim.value);
         let node = topology.column(topology.kernel_id(claim.node)).unwrap_or(NodeId(0));
         let mut event = TraceEvent::new(claim.at, node, EventKind::Mark, text);
+        if !claim.source.is_empty() {
+            event.set_site(&claim.source);
+        }
         event.incarnation = claim.incarnation;
-        event.set_tag(Tag::Claim);
+        event.tag = Some(Tag::Claim);
         events.insert(events.partition_point(|other| other.at <= claim.at), event.into());
     }
 }
@@ -209,7 +211,7 @@ fn add_rereads(trace: &Trace, topology: &Topology, events: &mut Vec<RunEvent>, l
             event.incarnation = own.incarnation;
             event.origin = own.origin;
         }
-        event.set_tag(Tag::Reread { path: verb.len()..verb.len() + path.len() });
+        event.tag = Some(Tag::Reread { path: verb.len()..verb.len() + path.len() });
         events.insert(index, event.into());
     }
 }
@@ -218,6 +220,6 @@ fn add_rereads(trace: &Trace, topology: &Topology, events: &mut Vec<RunEvent>, l
 fn attach(events: &mut Vec<RunEvent>, tag: Tag, text: String) {
     let at = events.last().map_or(0, |event| event.at);
     let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, text);
-    event.set_tag(tag);
+    event.tag = Some(tag);
     events.push(event.into());
 }

@@ -57,7 +57,7 @@ pub(in crate::execution) fn describe_losses(
         let Some(change) = write.change else { continue };
         event.text += if write.is_syncing { " · sync unfinished" } else { " · not synced" };
         if with_sources && let Some(line) = kernel::call_site(change, 1).last() {
-            event.text += &format!(" · {line}");
+            event.set_site(line);
         }
     }
 }

@@ -45,7 +45,7 @@ pub(in crate::execution) fn tag_holds(input: &Input, topology: &Topology, events
     let mut stalled = None;
     for event in events {
         match event.data {
-            Some(EventData::Preempt(_)) => event.set_tag(Tag::Preemption),
+            Some(EventData::Preempt(_)) => event.tag = Some(Tag::Preemption),
             // The kernel records the end of a stall as a hold.
             Some(EventData::Story(Meaning::Preemption)) if stalled == Some(event.node) => {
                 stalled = None
@@ -53,9 +53,9 @@ pub(in crate::execution) fn tag_holds(input: &Input, topology: &Topology, events
             Some(EventData::Story(Meaning::Preemption)) => {
                 let tag =
                     if has_long_hold(input, topology, event.node) { Tag::Stall } else { Tag::Hold };
-                event.set_tag(tag);
+                event.tag = Some(tag);
             }
-            _ if event.tag() == Some(Tag::Stall) => stalled = Some(event.node),
+            _ if event.tag == Some(Tag::Stall) => stalled = Some(event.node),
             _ => {}
         }
     }

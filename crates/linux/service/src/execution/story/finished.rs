@@ -7,7 +7,7 @@ use super::causes::{Attribution, ClientEvent, attribute, mark_late};
 use super::details::{describe_losses, describe_preemptions};
 use super::fault_lengths::correct_fault_lengths;
 use super::hangups::mark_resent;
-use super::repeats::{Site, merge_repeats};
+use super::repeats::merge_repeats;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
 use std::path::Path;
@@ -38,21 +38,22 @@ impl State {
         // This compares the texts of messages, so it comes before source lines are appended.
         let client_events = self.explain_messages(&mut events);
 
-        let mut sites = vec![None; events.len()];
+        let mut files = vec![None; events.len()];
         for (index, number, file) in &self.trace.records {
-            let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
-            events[*index].text += &line;
-            sites[*index] = file.as_deref().map(|file| Site { file, line });
+            if let Some(line) = lines.get(number) {
+                events[*index].set_site(line);
+            }
+            files[*index] = file.as_deref();
         }
 
         // Inserting and merging come last, because the steps above know events by their indices.
         let mut client_events = client_events.into_iter().peekable();
         let mut all = Vec::new();
-        for (index, event_with_site) in events.into_iter().zip(sites).enumerate() {
+        for (index, event_with_file) in events.into_iter().zip(files).enumerate() {
             while let Some(added) = client_events.next_if(|added| added.before == index) {
                 all.push((added.event, None));
             }
-            all.push(event_with_site);
+            all.push(event_with_file);
         }
         merge_repeats(all)
     }

@@ -194,9 +194,9 @@ impl State {
             }
             Activity::Preempt => self.trace.preempted.push(index),
             Activity::Error => self.findings.add(Fact::IoError),
-            Activity::Stall => event.set_tag(Tag::Stall),
+            Activity::Stall => event.tag = Some(Tag::Stall),
             Activity::Output => {
-                event.set_tag(Tag::Log);
+                event.tag = Some(Tag::Log);
                 if self.waiters.awaits_output {
                     self.notify();
                 }

@@ -4,27 +4,19 @@
 use crate::execution::state::trace::RunEvent;
 use world::{EventKind, TraceEvent};
 
-/// Where a write or a sync happened.
-#[derive(Clone, PartialEq)]
-pub(in crate::execution) struct Site<'a> {
-    pub(in crate::execution) file: &'a str,
-    /// The source line, as it ends the event's text. It may be empty.
-    pub(in crate::execution) line: String,
-}
-
 /// Merges consecutive writes and syncs of one file, from one source line, into a single event.
-pub(in crate::execution) fn merge_repeats(
-    events: Vec<(RunEvent, Option<Site<'_>>)>,
-) -> Vec<RunEvent> {
+/// Each write and each sync comes with its file.
+pub(in crate::execution) fn merge_repeats(events: Vec<(RunEvent, Option<&str>)>) -> Vec<RunEvent> {
     let mut merged = Vec::new();
-    for run in events.chunk_by(|a, b| a.0.node == b.0.node && a.1 == b.1) {
+    for run in events.chunk_by(|a, b| a.0.node == b.0.node && a.1 == b.1 && a.0.site == b.0.site) {
         let events = run.iter().map(|(event, _)| event);
-        let [_, _, .., (last, Some(Site { file, line }))] = run else {
+        let [_, _, .., (last, Some(file))] = run else {
             merged.extend(events.cloned());
             continue;
         };
         let writes = events.filter(|event| event.what == EventKind::Persist).count();
         let synced = if last.what == EventKind::Force { " and syncs it" } else { "" };
+        let line = last.site.as_ref().map(|line| format!(" · {line}")).unwrap_or_default();
         let text = format!("{file} {writes} times{synced}{line}");
         merged.push(TraceEvent { what: EventKind::Persist, text, ..last.trace.clone() }.into());
     }
@@ -34,8 +26,9 @@ pub(in crate::execution) fn merge_repeats(
 #[test]
 fn repeated_writes_from_one_line_are_merged() {
     let event = |node, what, text: &str, line: &str| {
-        let event = TraceEvent::new(0, node::NodeId(node), what, format!("{text} · {line}"));
-        (event.into(), Some(Site { file: "db", line: format!(" · {line}") }))
+        let mut event = TraceEvent::new(0, node::NodeId(node), what, text);
+        event.set_site(line);
+        (event.into(), Some("db"))
     };
     let write = |node, line| event(node, EventKind::Persist, "9 bytes to db", line);
     let sync = |node, line| event(node, EventKind::Force, "db", line);

@@ -86,14 +86,14 @@ fn transaction_event(
 
     let text = format!("a transaction to {}, {owner}", database_of(first));
     let mut event = TraceEvent { what: EventKind::Persist, text, ..replaced.trace.clone() };
-    event.set_tag(Tag::Transaction);
+    event.tag = Some(Tag::Transaction);
     event.into()
 }
 
 /// Returns the effect that a file event reports, given the effects that have begun by then.
 fn cause_of<'a>(event: &RunEvent, begun: &'a [Effect]) -> Option<&'a Effect> {
     let is_file_event = matches!(event.what, EventKind::Persist | EventKind::Force)
-        || event.what == EventKind::Mark && event.tag().is_none();
+        || event.what == EventKind::Mark && event.tag.is_none();
     if !is_file_event {
         return None;
     }

@@ -25,7 +25,7 @@ impl Chooser<'_> {
     pub(super) fn add_cited(&mut self) {
         for invoke in self.invokes() {
             let is_related = self.means(invoke, Meaning::Related);
-            if !is_related && self.event(invoke).tag() != Some(Tag::Cited) {
+            if !is_related && self.event(invoke).tag != Some(Tag::Cited) {
                 continue;
             }
 

@@ -61,7 +61,7 @@ impl Action {
             Self::Outgoing => is_message(event),
             Self::Write => matches!(event.what, EventKind::Persist | EventKind::Force),
             Self::NameChange => {
-                event.what == EventKind::Mark && event.tag().is_none() && event.peer.is_none()
+                event.what == EventKind::Mark && event.tag.is_none() && event.peer.is_none()
             }
             Self::Log => event.is_log() && !event.text.starts_with(char::is_whitespace),
         }
@@ -105,7 +105,7 @@ impl Chooser<'_> {
         }
 
         // A failure that cites no operation, such as an exit, is at the end.
-        if !self.events.iter().any(|event| event.tag() == Some(Tag::Cited))
+        if !self.events.iter().any(|event| event.tag == Some(Tag::Cited))
             && let Some(last) = (0..self.lines.len()).rfind(|line| !self.event(*line).is_log())
         {
             if self.placed[last].is_none() {
@@ -148,7 +148,7 @@ impl Chooser<'_> {
         let late = messages.iter().copied().filter(|line| self.means(*line, Meaning::Late));
         let mut disturbed = Vec::from_iter(late.rev().take(MAX_DISTURBED));
         disturbed.extend(faults.into_iter().take(MAX_DISTURBED));
-        let later_cited = later.filter(|line| self.event(*line).tag() == Some(Tag::Cited));
+        let later_cited = later.filter(|line| self.event(*line).tag == Some(Tag::Cited));
         if disturbed.is_empty() && later_cited.count() >= LAST_CITED {
             return;
         }

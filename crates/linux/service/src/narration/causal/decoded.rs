@@ -214,7 +214,7 @@ impl<'a> Chooser<'a> {
         let mut causes = invokes.to_vec();
         causes.retain(|line| !is_final(self.event(*line), names));
 
-        let is_cited = |line: &usize| self.event(*line).tag() == Some(Tag::Cited);
+        let is_cited = |line: &usize| self.event(*line).tag == Some(Tag::Cited);
         if causes.len() > FEW_OPERATIONS && causes.iter().any(is_cited) {
             causes.retain(is_cited);
         }

@@ -34,9 +34,8 @@ struct Reread<'a> {
 impl<'a> Chooser<'a> {
     /// Adds the lost writes, starting with those in files that the restarted program has used.
     pub(super) fn add_losses(&mut self) {
-        let is_loss = |line: &usize| {
-            matches!(self.event(*line).tag(), Some(Tag::Unsynced { kept: false, .. }))
-        };
+        let is_loss =
+            |line: &usize| matches!(self.event(*line).tag, Some(Tag::Unsynced { kept: false, .. }));
         let mut losses = Vec::from_iter((0..self.lines.len()).filter(is_loss));
 
         let mut shown = 0;
@@ -63,8 +62,8 @@ impl<'a> Chooser<'a> {
         let mut rereads = Vec::new();
         for line in 0..self.lines.len() {
             let event = self.event(line);
-            if let Some(Tag::Reread { path }) = event.tag()
-                && let Some(path) = event.text.get(path)
+            if let Some(Tag::Reread { path }) = &event.tag
+                && let Some(path) = event.text.get(path.clone())
             {
                 let file_name = path.rsplit('/').next().unwrap_or(path);
                 let is_named = errors.iter().any(|error| mentions(&error.text, file_name));
@@ -82,8 +81,8 @@ impl<'a> Chooser<'a> {
     /// rename has damaged its target too, which only the event's text names.
     fn has_damaged(&self, loss: usize, reread: &Reread<'_>) -> bool {
         let event = self.event(loss);
-        let Some(Tag::Unsynced { path, .. }) = event.tag() else { return false };
-        let is_own_file = event.text.get(path) == Some(reread.path);
+        let Some(Tag::Unsynced { path, .. }) = &event.tag else { return false };
+        let is_own_file = event.text.get(path.clone()) == Some(reread.path);
         let is_target = event.text.split([' ', ',']).any(|word| word == reread.path);
 
         let is_same_machine = event.node == self.event(reread.line).node;

@@ -143,7 +143,7 @@ fn is_message(event: &TraceEvent) -> bool {
 /// Returns whether an event changes a file. Creating, renaming or removing one is a plain mark.
 fn is_disk(event: &TraceEvent) -> bool {
     let is_plain_mark =
-        event.what == EventKind::Mark && event.peer.is_none() && event.tag().is_none();
+        event.what == EventKind::Mark && event.peer.is_none() && event.tag.is_none();
     let is_on_server = event.incarnation > 0;
     matches!(event.what, EventKind::Persist | EventKind::Force) || is_plain_mark && is_on_server
 }
@@ -221,7 +221,7 @@ impl<'a> Chooser<'a> {
 
             let is_unique = is_operation(event)
                 || event.what == EventKind::Fault
-                || event.tag() == Some(Tag::Transaction)
+                || event.tag == Some(Tag::Transaction)
                 || self.means(index, Meaning::Resent)
                 || self.placed[index].is_some();
             if is_unique {
@@ -256,7 +256,7 @@ impl<'a> Chooser<'a> {
                 && event.incarnation == 0
                 && requested.insert(event.origin);
 
-            let reason = match (event.what, event.tag()) {
+            let reason = match (event.what, &event.tag) {
                 _ if line.rank == Rank::Decisive => Reason::Decisive,
                 _ if is_operation(event) => Reason::Operation,
                 // `logs` and `losses` choose among these.

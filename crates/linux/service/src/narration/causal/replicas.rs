@@ -98,7 +98,7 @@ impl Chooser<'_> {
     /// Adds the last decoded request of each cited operation. Earlier ones may only ask who leads.
     fn add_cited_servers(&mut self) {
         let all = 0..self.lines.len();
-        let cited = all.filter(|line| self.event(*line).tag() == Some(Tag::Cited));
+        let cited = all.filter(|line| self.event(*line).tag == Some(Tag::Cited));
 
         for invoke in Vec::from_iter(cited.take(MAX_CITED)) {
             let client = self.lines[invoke].node;

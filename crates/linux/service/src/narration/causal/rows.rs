@@ -184,7 +184,7 @@ impl Chooser<'_> {
     /// Returns what a hidden line counts as. An operation counts once, at its start.
     fn kind(&self, line: usize) -> Option<&'static str> {
         let event = self.event(line);
-        match (event.what, event.tag()) {
+        match (event.what, &event.tag) {
             (EventKind::Invoke, _) => Some(OPERATION),
             _ if is_operation(event) => None,
             (_, Some(Tag::Unsynced { kept: false, .. })) => Some(LOST_WRITE),

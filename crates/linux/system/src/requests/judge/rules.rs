@@ -81,7 +81,7 @@ fn warn_of_replies(anomaly: &Anomaly, requests: &Requests, runs: &dyn Runs) -> F
     kinds.sort_unstable();
 
     // Quote only the difference. The rest of the message describes a violation.
-    let lines = difference::details_in(&anomaly.message);
+    let lines = difference::of(anomaly).into_iter().flat_map(|all| all.comparison.lines().skip(1));
     let quote = Vec::from_iter(lines.map(|line| format!("  {line}"))).join("\n");
     Fact::RepliesDiffer { requests: kinds.join(" + "), quote }
 }

@@ -4,9 +4,9 @@
 //! in `serial / state / buy / paid, sold`. A stricter comparison can find more keys for the same
 //! bug. So a keyed signature matches if its kind and its requests do, and its keys still differ.
 //!
-//! Those facts are the anomaly's [`Difference`], which leaves its class and place free to change.
+//! Those facts are the anomaly's [`Differences`], which leave its class and place free to change.
 
-use checkers::difference::{Difference, Kind};
+use checkers::difference::{Differences, Kind};
 
 /// The checker that compares a case with serial runs.
 pub(super) const CHECKER: &str = "serial";
@@ -30,8 +30,9 @@ impl<'a> Parts<'a> {
     }
 
     /// Returns whether the signature matches one of the differences.
-    pub(super) fn matches(&self, differences: &[Difference]) -> bool {
-        differences.iter().any(|difference| {
+    pub(super) fn matches(&self, differences: Option<&Differences>) -> bool {
+        let mut all = differences.iter().flat_map(|all| [&all.own].into_iter().chain(&all.earlier));
+        all.any(|difference| {
             self.kind == difference.kind
                 && self.requests == difference.requests
                 && self.keys.is_none_or(|list| consists_of(list, &difference.keys))
@@ -53,16 +54,22 @@ mod tests {
     use super::*;
     use crate::case::upgrade::signature::{self, is_duplicate};
     use checkers::Anomaly;
+    use checkers::difference::Difference;
 
     const SAVED: &str = "serial / state / buy, pay / paid";
 
     fn matches(anomaly: &Anomaly, saved: &str) -> bool {
-        signature::matches(anomaly, saved, "", false)
+        let mut anomaly = anomaly.clone();
+        super::super::message::add_details(&mut anomaly);
+        signature::matches(&anomaly, saved, "", false)
     }
 
     fn field(keys: &[&str]) -> String {
         let keys = keys.iter().map(ToString::to_string).collect();
-        Difference { kind: Kind::State, requests: "buy, pay".into(), keys }.to_field()
+        format!(
+            "\n  differs  {}",
+            Difference { kind: Kind::State, requests: "buy, pay".into(), keys }
+        )
     }
 
     /// Returns an anomaly whose class and place disagree with its difference.

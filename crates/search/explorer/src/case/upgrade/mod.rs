@@ -9,9 +9,11 @@
 //! | any case of version 1 | it has no [markers](value), so what looks like one is escaped |
 //! | a service's case with its settings in a machine | see [`service`] |
 //! | a store's case with `posix` | that becomes its `disk` |
+//! | an anomaly without details | see [`message`] |
 //! | a signature | see [`signature`] |
 
 mod keyed;
+pub(crate) mod message;
 mod service;
 pub(super) mod signature;
 #[cfg(test)]

@@ -11,9 +11,9 @@
 //! | a difference from a serial run | see [`keyed`] |
 
 use super::keyed::{self, Parts};
-use crate::run::signature::{self, PREFIX, RETURNED, mask, panic_location, place, split};
-use checkers::Anomaly;
-use checkers::difference::{self, Difference};
+use super::message::{differences, split_panic};
+use crate::run::signature::{self, PREFIX, RETURNED, mask, panic_location, place};
+use checkers::{Anomaly, difference};
 
 /// The signature of every exit of a service's process.
 const ANY_EXIT: &str = "service / ended";
@@ -31,7 +31,7 @@ pub(in crate::case) fn matches(
     earlier_signatures(anomaly).iter().any(|earlier| earlier == saved || *earlier == converted)
         || is_service && saved == format!("{} / {}", anomaly.checker, anomaly.class)
         || saved == ANY_EXIT && signature::starts_with(anomaly, ANY_EXIT)
-        || Parts::of_signature(saved).is_some_and(|parts| parts.matches(&differences(anomaly)))
+        || Parts::of_signature(saved).is_some_and(|parts| parts.matches(difference::of(anomaly)))
 }
 
 /// Returns whether a new repro shows the failure of a saved one, by their signatures and messages.
@@ -42,12 +42,13 @@ pub(in crate::case) fn is_duplicate(
     new_message: &str,
 ) -> bool {
     // Two repros that both have a difference are named alike, so their signatures decide.
+    let new_differences = differences(new_message);
     let predates_field = new.split(" / ").next() == Some(keyed::CHECKER)
-        && difference::has_field(new_message)
-        && !difference::has_field(saved_message);
+        && new_differences.is_some()
+        && differences(saved_message).is_none();
 
     match Parts::of_signature(saved) {
-        Some(parts) if predates_field => parts.matches(&Difference::all_in(new_message)),
+        Some(parts) if predates_field => parts.matches(new_differences.as_ref()),
         _ => without_line(saved, saved_message) == without_line(new, new_message),
     }
 }
@@ -81,21 +82,12 @@ fn earlier_signatures(anomaly: &Anomaly) -> Vec<String> {
 
 /// Converts the signature of a panic with a line number, by means of the saved message.
 fn without_line(signature: &str, description: &str) -> String {
-    match split(description) {
+    match split_panic(description) {
         Some((location, message)) if signature.strip_prefix(PREFIX) == Some(location) => {
             format!("{PREFIX}{}", place(location, message))
         }
         _ => signature.to_owned(),
     }
-}
-
-/// Returns the ways in which an anomaly's case differs from a serial run.
-fn differences(anomaly: &Anomaly) -> Vec<Difference> {
-    // Another checker's message may quote the field. A user's checker of the same name has none.
-    if anomaly.checker != keyed::CHECKER {
-        return Vec::new();
-    }
-    Difference::all_in(&anomaly.message)
 }
 
 #[cfg(test)]

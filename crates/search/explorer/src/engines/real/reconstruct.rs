@@ -363,11 +363,9 @@ impl<'a, N: Node> Replayer<'a, N> {
     ) {
         let current = self.machines.get(node.index()).and_then(|machine| machine.current.as_ref());
         let incarnation = current.map_or(0, |current| current.incarnation);
-        let (at, digest, nth, source) = (self.now, 0, 0, None);
         if let Some(events) = &mut self.events {
-            let event =
-                TraceEvent { at, node, incarnation, origin, what, peer, nth, text, digest, source };
-            events.push(event);
+            let event = TraceEvent::new(self.now, node, what, text);
+            events.push(TraceEvent { incarnation, origin, peer, ..event });
         }
     }
 }

@@ -37,8 +37,8 @@ struct Inbox {
 impl Inbox {
     /// Marks all arrivals as taken, except those that were still queued at `event`.
     fn advance_to(&mut self, event: &TraceEvent) {
-        let waiting = match event.tag() {
-            Some(Tag::Backlog(count)) => count.into(),
+        let waiting = match &event.tag {
+            Some(Tag::Backlog(count)) => (*count).into(),
             _ => 0,
         };
 

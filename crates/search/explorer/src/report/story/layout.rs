@@ -3,7 +3,7 @@
 //! A [`Row`] is a line or a summary of hidden lines. Widths count characters.
 
 use super::legend::mentions;
-use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
+use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH, Trace};
 use super::words::{clip, servers, time};
 use history::sort::SortIndirectly as _;
 use world::parts::Tag;
@@ -68,11 +68,11 @@ impl Layout<'_> {
     }
 
     /// Returns the trace in columns, unless they would cut off a message, a write or an invariant.
-    pub fn with_whole_messages(&self) -> Vec<String> {
+    pub fn with_whole_messages(&self) -> Trace {
         let is_cut = |line: &Line| {
             let event = &self.events[line.event];
             let is_data = matches!(event.what, EventKind::Send | EventKind::Persist)
-                || event.tag() == Some(Tag::Claim);
+                || event.tag == Some(Tag::Claim);
             let length = format!("{}: {}", self.name(line.node), line.text).chars().count();
             is_data && length > TEXT_WIDTH
         };
@@ -82,15 +82,14 @@ impl Layout<'_> {
 
     /// Returns the trace in columns. A line that does not fit is right-aligned, after its machine's
     /// name.
-    pub(super) fn in_columns(&self) -> Vec<String> {
+    pub(super) fn in_columns(&self) -> Trace {
         let columns = self.columns();
         let width = columns.width;
 
         let mut header = " ".repeat(TIME_WIDTH);
         header.extend(columns.nodes.iter().map(|node| format!("{:width$}", self.title(*node))));
 
-        let mut story = vec![header.trim_end().to_owned()];
-        story.extend(self.format_rows(COLUMNS_TIME_WIDTH, &|time, line| {
+        self.format_rows(Some(header.trim_end().to_owned()), COLUMNS_TIME_WIDTH, &|time, line| {
             let start = format!("{:TIME_WIDTH$}", format!("{time} "));
             let text = if self.is_heal(line) {
                 format!("{time} ── {}", line.text)
@@ -101,17 +100,16 @@ impl Layout<'_> {
                 format!("{start}{:>room$}", format!("{}: {}", self.name(line.node), line.text))
             };
             vec![clip(&text, LINE_WIDTH)]
-        }));
-        story
+        })
     }
 
     /// Returns the trace as a list, whose lines are wrapped at `line_width`.
-    pub fn as_list(&self, line_width: usize) -> Vec<String> {
+    pub fn as_list(&self, line_width: usize) -> Trace {
         let name = |line: &Line| if self.is_heal(line) { "" } else { self.name(line.node) };
         let lengths = self.rows.iter().filter_map(Row::line).map(|line| name(line).chars().count());
         let width = lengths.max().unwrap_or(0);
 
-        self.format_rows(LIST_TIME_WIDTH, &|time, line| {
+        self.format_rows(None, LIST_TIME_WIDTH, &|time, line| {
             let start = format!("{time}   {:width$}  ", name(line));
             // A message can hold a whole log, which must not fill the screen.
             let text = clip(&line.text, line_width.saturating_mul(2));
@@ -122,9 +120,10 @@ impl Layout<'_> {
     /// Formats the rows and the logs between them. `format_line` gets a line and its padded time.
     fn format_rows(
         &self,
+        header: Option<String>,
         time_width: usize,
         format_line: &dyn Fn(&str, &Line) -> Vec<String>,
-    ) -> Vec<String> {
+    ) -> Trace {
         let padded_time = |at| format!("{:>time_width$}", time(at));
         let gap = |text: &str| format!("{:time_width$} ⋯ {text}", "");
         let log = |event: &TraceEvent, text: &str| {
@@ -135,27 +134,33 @@ impl Layout<'_> {
             log(event, &clip(&event.text, 2 * LOG_WIDTH))
         };
 
-        let mut story = Vec::new();
+        let mut story = Trace::default();
+        story.extend(header);
         if let omitted @ 1.. = self.omitted_logs {
-            story.push(gap(&format!("{omitted} earlier log lines: `replay --trace` prints all")));
+            story.push(
+                gap(&format!("{omitted} earlier log lines: `replay --trace` prints all")),
+                None,
+            );
         }
 
         let mut logs = self.logs.iter().peekable();
         for row in self.rows {
             match row {
                 Row::Shown(line) if self.events[line.event].is_log() => {
-                    story.push(log(&self.events[line.event], &line.text));
+                    story.push(log(&self.events[line.event], &line.text), Some(line.event));
                 }
                 Row::Shown(line) => {
                     while let Some(earlier) = logs.next_if(|index| **index < line.event) {
-                        story.push(inserted_log(earlier));
+                        story.push(inserted_log(earlier), Some(*earlier));
                     }
-                    story.extend(format_line(&padded_time(line.at), line));
+                    let mut parts = format_line(&padded_time(line.at), line).into_iter();
+                    story.push(parts.next().unwrap_or_default(), Some(line.event));
+                    story.extend(parts);
                 }
-                Row::Hidden(hidden) => story.push(gap(hidden)),
+                Row::Hidden(hidden) => story.push(gap(hidden), None),
             }
         }
-        story.extend(logs.map(inserted_log));
+        logs.for_each(|index| story.push(inserted_log(index), Some(*index)));
         story
     }
 
@@ -247,6 +252,16 @@ mod tests {
         assert!(story[1].starts_with("     0 ms   backup   write word"));
         assert_eq!(story.concat().matches("word").count(), 30);
         assert!(story.iter().all(|line| line.len() <= LINE_WIDTH));
+    }
+
+    #[test]
+    fn each_line_links_to_its_event_even_among_simultaneous_ones() {
+        let write = |(node, text)| TraceEvent::new(0, NodeId(node), EventKind::Persist, text);
+        let events = [(1, "B"), (0, "A"), (1, "B")].map(write).into();
+        let names = ["web".into(), "db".into()];
+        let record = Record { events, ..Record::default() };
+        let trace = super::super::tell_protocol(&record, &[], &names, &Default::default());
+        assert_eq!(trace.links[..4], [None, Some(0), Some(1), Some(2)], "{:?}", trace.lines);
     }
 
     #[test]

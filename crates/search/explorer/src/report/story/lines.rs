@@ -13,7 +13,7 @@ use crate::run::outcome::Record;
 use history::sort::SortIndirectly as _;
 use node::{NodeId, Set};
 use rustc_hash::{FxHashMap, FxHashSet};
-use world::parts::{Tag, fault_word, nanos, split_history};
+use world::parts::{Tag, fault_word, nanos, without_attachments};
 use world::{Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// A machine's line counts as a repetition once it has appeared this often.
@@ -63,7 +63,7 @@ pub struct Narrator<'a> {
 
 /// Returns the events that can have a line, with their indices. Log lines are added later.
 pub fn narrated_events(record: &Record) -> impl Iterator<Item = (usize, &TraceEvent)> {
-    let (events, _history) = split_history(&record.events);
+    let events = without_attachments(&record.events);
     events.iter().enumerate().filter(|(_, event)| !event.is_log())
 }
 
@@ -182,7 +182,7 @@ impl<'a> Narrator<'a> {
                 self.add(event, Rank::Minor, format!("{text} ─▶ {}", self.peer(event)));
             }
             EventKind::Persist => self.add_write(event, "write", text),
-            EventKind::Mark if event.tag() == Some(Tag::Claim) => {
+            EventKind::Mark if event.tag == Some(Tag::Claim) => {
                 self.add(event, Rank::Decisive, format!("INVARIANT {}", event.text));
             }
             EventKind::Mark => self.add_by_origin(event, format!("({})", event.text)),
@@ -286,7 +286,7 @@ impl<'a> Narrator<'a> {
     }
 
     fn add_operation(&mut self, event: &TraceEvent, text: String) {
-        if event.tag() == Some(Tag::Cited) {
+        if event.tag == Some(Tag::Cited) {
             self.cited.insert(event.origin);
         }
         let is_cited = self.cited.contains(&event.origin);

@@ -43,6 +43,7 @@ use layout::{Layout, MAX_LOGS, log_events};
 use model::LINE_WIDTH;
 use world::Fault;
 
+pub use model::Trace;
 pub use terse::terse;
 pub use words::{plural, servers, size, system_title, time, title};
 
@@ -66,11 +67,11 @@ struct Context<'a> {
 
 /// Returns the lines of a run's trace. `names` has the name of each machine.
 pub fn tell(record: &Record, faults: &[Fault], names: &[String]) -> Vec<String> {
-    tell_protocol(record, faults, names, &Context::default())
+    tell_protocol(record, faults, names, &Context::default()).lines
 }
 
 /// Like [`tell`], in the style of the case's engine and scenario.
-pub(crate) fn tell_run(runner: Runner<'_>, run: &Traced, case: &AnyCase) -> Vec<String> {
+pub(crate) fn tell_run(runner: Runner<'_>, run: &Traced, case: &AnyCase) -> Trace {
     let scenario = runner.scenario();
     let names = scenario.machine_names(case);
     if let Some(engine) = runner.engine()
@@ -92,7 +93,7 @@ fn tell_protocol(
     faults: &[Fault],
     names: &[String],
     Context { noise, terms, verdict }: &Context<'_>,
-) -> Vec<String> {
+) -> Trace {
     let events = &record.events[..];
     let mut lines = protocol::lines(record, faults, names, noise);
     causes::add_silent_timers(&mut lines, events, noise);
@@ -108,7 +109,7 @@ fn tell_protocol(
     let mut trace =
         if layout.fits_columns() { layout.in_columns() } else { layout.as_list(LINE_WIDTH) };
 
-    let text = format!("{}\n{verdict}", trace.join("\n"));
+    let text = format!("{}\n{verdict}", trace.lines.join("\n"));
     trace.extend(legend::legend(&text, names, terms));
     trace
 }

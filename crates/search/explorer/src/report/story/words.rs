@@ -10,7 +10,7 @@ pub use history::clip::fit as clip;
 
 /// Returns whether a run has a node that is a program.
 pub fn has_programs(events: &[TraceEvent]) -> bool {
-    events.iter().any(|event| event.tag() == Some(Tag::Program))
+    events.iter().any(|event| event.tag == Some(Tag::Program))
 }
 
 /// Formats an operation of a run as its trace does.
