@@ -120,7 +120,7 @@ pub fn run(arguments: &Arguments) -> Result<Said, Refused> {
     if let Some((out, page)) = html.as_ref().zip(page) {
         match html_report::write(out, &page) {
             Ok(()) if *json => {}
-            Ok(()) => text.push_str(&format!("  view     {}\n", out.display())),
+            Ok(()) => page::push(&mut text, checkers::field!("view", "{}", out.display())),
             // Still print the verdict if the page cannot be written.
             Err(error) => {
                 eprintln!("tribunal: {}", printable(&error.to_string()));

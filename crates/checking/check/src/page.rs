@@ -9,6 +9,7 @@ use crate::plan::Checked;
 use crate::recorded::{Evidence, Finding, Shown};
 use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Anomaly, Explanation, OperationText, Verdict};
+use checkers::{field, message::Field};
 use history::clip::clip;
 use serde_json::{Value, json};
 
@@ -42,21 +43,25 @@ pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
     let detected = if *sniffed { " (detected)" } else { "" };
     let operations = format_count(*operations, "operation");
     let results = format_count(*constrained, "result");
-    text.push_str(&format!(
-        "  read     {operations}, {unknown} of unknown outcome, {results} that could have been \
-         wrong\n"
-    ));
-    text.push_str(&format!("  as       --format {}{detected} {against}\n", format.name()));
+    push(
+        &mut text,
+        field!(
+            "read",
+            "{operations}, {unknown} of unknown outcome, {results} that could have been \
+         wrong"
+        ),
+    );
+    push(&mut text, field!("as", "--format {}{detected} {against}", format.name()));
     for assumption in assumptions {
-        text.push_str(&format!("  assumed  {assumption}\n"));
+        push(&mut text, field!("assumed", "{assumption}"));
     }
     for flag in ignored {
-        text.push_str(&format!("  ignored  {flag}, which does not apply to {against}\n"));
+        push(&mut text, field!("ignored", "{flag}, which does not apply to {against}"));
     }
-    text.push_str(&format!("  method   {method}\n"));
+    push(&mut text, field!("method", "{method}"));
     if limit.is_some() {
-        text.push_str("  try      fewer concurrent clients, unique values or more keys;\n");
-        text.push_str("           or a longer search: --steps N, --memory MIB\n");
+        push(&mut text, field!("try", "fewer concurrent clients, unique values or more keys;"));
+        push(&mut text, field!("", "or a longer search: --steps N, --memory MIB"));
     }
     text
 }
@@ -180,10 +185,10 @@ fn format_phenomena(witnesses: &[Witness], standing: &Standing, evidence: &Evide
         text.push_str(&format!("  and {more} more, which --json lists\n"));
     }
 
-    text.push_str(&format!("  holds    {}\n", format_levels(&standing.holds)));
-    text.push_str(&format!("  violates {}\n", format_levels(&standing.violated)));
+    push(&mut text, field!("holds", "{}", format_levels(&standing.holds)));
+    push(&mut text, field!("violates", "{}", format_levels(&standing.violated)));
     if !standing.unknown.is_empty() {
-        text.push_str(&format!("  unknown  {}\n", format_levels(&standing.unknown)));
+        push(&mut text, field!("unknown", "{}", format_levels(&standing.unknown)));
     }
     text
 }
@@ -211,6 +216,10 @@ fn format_witness(witness: &Witness, evidence: &Evidence) -> String {
         text.push_str(&format!("    {}.\n", witness.message));
     }
     text
+}
+
+pub(super) fn push(text: &mut String, field: Field) {
+    text.push_str(&format!("{field}\n"));
 }
 
 fn format_levels(levels: &[Level]) -> String {

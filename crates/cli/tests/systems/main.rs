@@ -29,6 +29,7 @@ mod guides;
 mod images;
 mod instructions;
 mod journeys;
+mod json_keys;
 mod lifecycle;
 mod machines;
 mod maelstrom;

@@ -155,6 +155,10 @@ impl History {
         if let Verdict::Violated(anomaly) = &mut judgement.verdict {
             let lines: Vec<_> = anomaly.message.lines().map(one_line).collect();
             anomaly.message = lines.join("\n");
+            // The checker numbers its calls by their lines.
+            for call in &mut checkers::Details::edit(anomaly).calls {
+                *call = call.and_then(|line| Some(self.on_line(line as usize)?.call));
+            }
         }
 
         for entry in judgement.cited.iter().filter_map(|line| self.on_line(*line)) {

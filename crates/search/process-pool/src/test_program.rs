@@ -8,6 +8,7 @@
 use crate::child::Host;
 use crate::process::{Exit, Worker};
 use crate::protocol::Hello;
+pub use explorer::invocation::Typed;
 use explorer::subject::{Cases, Checked, Error, Export, SavedCase};
 use explorer::{Counterexample, Effort, Replay, Shard, Verdict, Why};
 use serde::{Deserialize, Serialize};
@@ -159,26 +160,6 @@ pub enum Part {
     Shard(Shard),
     /// This command combines the results of all shards.
     Merge(Vec<String>),
-}
-
-/// A command as the user has typed it, for the commands that its report suggests.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Typed {
-    /// The words that start the command line.
-    pub program: String,
-    /// The arguments that select the same cases, quoted for a shell.
-    pub arguments: String,
-    /// The directory of the system's file.
-    pub directory: PathBuf,
-    /// The test's name in a headline, if it has no file.
-    #[serde(default)]
-    pub title: Option<String>,
-    /// The command line that runs the case in `TRIBUNAL_SEED`, if `--seed` cannot be appended.
-    #[serde(default)]
-    pub rerun: Option<String>,
-    /// The directory for generated files, if that is not `target` in the test's directory.
-    #[serde(default)]
-    pub target: Option<PathBuf>,
 }
 
 /// A message from a test in the role [`Role::Subject`]. All but `Shrinking` end the request.

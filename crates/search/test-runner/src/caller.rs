@@ -1,6 +1,7 @@
 //! What has started a campaign. That decides where its files go, and which commands it suggests.
 
 use crate::saved::{package, shown};
+use explorer::invocation::Typed;
 use explorer::page::folder::Folder;
 use explorer::verbosity::details;
 use explorer::{Field, SeedToken, field, invocation, repro};
@@ -14,15 +15,8 @@ pub(crate) enum Caller {
     /// A `#[tribunal::test]`, by libtest's name for it. `rerun` is the command that has started it,
     /// if `cargo test` would run other cases.
     Test { name: String, rerun: Option<String> },
-    /// `tribunal test`, as the user has typed it. The fields are those of `process_pool`'s `Typed`.
-    Command {
-        program: String,
-        arguments: String,
-        directory: PathBuf,
-        title: Option<String>,
-        rerun: Option<String>,
-        target: Option<PathBuf>,
-    },
+    /// `tribunal test`.
+    Command(Typed),
 }
 
 impl Caller {
@@ -32,13 +26,13 @@ impl Caller {
 
     /// Returns the directory for generated files: cargo's, or one beside a system's file.
     pub(crate) fn target(&self) -> PathBuf {
-        if let Self::Command { target: Some(target), .. } = self {
+        if let Self::Command(Typed { target: Some(target), .. }) = self {
             return target.clone();
         }
 
         let test = std::env::current_exe().unwrap_or_default();
         let target = test.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
-        let target = target.filter(|_| !matches!(self, Self::Command { .. }));
+        let target = target.filter(|_| !matches!(self, Self::Command(_)));
         target.map_or_else(|| package().join("target"), Path::to_owned)
     }
 
@@ -50,7 +44,9 @@ impl Caller {
     /// Formats a path relative to where the user is.
     pub(crate) fn shown(&self, path: &Path) -> String {
         match self {
-            Self::Command { directory, .. } => directory.join(shown(path)).display().to_string(),
+            Self::Command(Typed { directory, .. }) => {
+                directory.join(shown(path)).display().to_string()
+            }
             _ => shown(path),
         }
     }
@@ -69,15 +65,15 @@ impl Caller {
                 format!("cargo run {flags}--")
             }
             Self::Scenario(_) | Self::Test { .. } => "tribunal".to_owned(),
-            Self::Command { program, .. } => program.clone(),
+            Self::Command(Typed { program, .. }) => program.clone(),
         }
     }
 
     /// Returns a test's name in a headline. Most systems' files have the same name.
     pub(crate) fn title(&self, name: &str) -> String {
         match self {
-            Self::Command { title: Some(title), .. } => title.clone(),
-            Self::Command { .. } => explorer::story::system_title(&package(), name),
+            Self::Command(Typed { title: Some(title), .. }) => title.clone(),
+            Self::Command(_) => explorer::story::system_title(&package(), name),
             _ => name.to_owned(),
         }
     }
@@ -105,7 +101,7 @@ impl Caller {
     /// Returns whether a failure is best repeated from its seed. CI discards its saved case, and
     /// the user of `cargo test` may lack the command line.
     pub(crate) fn prefers_seeds(&self) -> bool {
-        repro::in_ci() || !matches!(self, Self::Command { .. })
+        repro::in_ci() || !matches!(self, Self::Command(_))
     }
 
     /// Formats the command or the call that replays a saved case. A test does not replay the
@@ -128,8 +124,8 @@ impl Caller {
     /// Returns the command that runs the case of one seed.
     pub(crate) fn seed_command(&self, seed: SeedToken) -> String {
         let test = match self {
-            Self::Command { rerun: Some(command), .. } => command.clone(),
-            Self::Command { program, arguments, .. } => {
+            Self::Command(Typed { rerun: Some(command), .. }) => command.clone(),
+            Self::Command(Typed { program, arguments, .. }) => {
                 return format!("{program} {arguments} --seed {seed}");
             }
             Self::Test { rerun: Some(command), .. } => {

@@ -130,7 +130,7 @@ impl Conclusion<'_> {
 
     /// Returns whether the test is that of a system, which `tribunal test` runs.
     fn is_command(&self) -> bool {
-        matches!(self.explored.caller, Caller::Command { .. })
+        matches!(self.explored.caller, Caller::Command(_))
     }
 
     fn unignored_cases(&self) -> impl Iterator<Item = &Replayed> {
@@ -220,7 +220,7 @@ impl Conclusion<'_> {
                 .push(Field::plain(format!("  {signature:<width$}   {count:<9}  {saved}")));
         }
 
-        let has_file = matches!(caller, Caller::Command { title: None, .. });
+        let has_file = matches!(caller, Caller::Command(typed) if typed.title.is_none());
         section.fields.extend(has_file.then(|| field!("help", "{ACCEPT_HELP}")));
         section.fields.push(Field::plain(""));
         section

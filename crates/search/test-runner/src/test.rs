@@ -15,7 +15,7 @@ use explorer::subject::{Error, Export, SavedCase, Subject, ticking};
 use explorer::{Budget, Effort, Verdict, field, repro};
 use process_pool::child::{Host, on_hangup};
 use process_pool::test_program::{
-    ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
+    ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, libtest_name,
 };
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -251,9 +251,7 @@ fn search(
         (None, Part::Merge(shards)) => Scope::Merge(shards.clone()),
     };
     let caller = match flags.typed.clone() {
-        Some(Typed { program, arguments, directory, title, rerun, target }) => {
-            Caller::Command { program, arguments, directory, title, rerun, target }
-        }
+        Some(typed) => Caller::Command(typed),
         None => Caller::Test {
             name: libtest_name(&subject.name()).to_owned(),
             rerun: flags.rerun.clone(),

@@ -4,7 +4,7 @@ use super::Phenomenon;
 use super::facts::{Edge, Flaw, Kind};
 use super::table::{Fate, NONE, Table};
 use super::txn::Access;
-use crate::{Anomaly, Cite, Details, Verdict, by_call};
+use crate::{Anomaly, Cite, Details, Verdict};
 use history::Actor;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
@@ -147,10 +147,7 @@ pub(super) fn violation<K, V>(
     for named in &mut witness.transactions {
         let txn = &table.txns[named.op as usize];
         named.by = cite(txn.actor, txn.call);
-        // A recorded history is cited by its lines, and its numbers are not the calls of a run.
-        let is_call =
-            matches!(txn.actor, Actor::Client(_)) && named.by == by_call(txn.actor, txn.call);
-        calls.push(is_call.then_some(txn.call));
+        calls.push(matches!(txn.actor, Actor::Client(_)).then_some(txn.call));
     }
 
     let message = format!("not {criterion}.\n{witness}");

@@ -5,9 +5,29 @@ mod layout;
 
 pub use layout::{fingerprint_file, profile_directory, split_hash};
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::{Path, PathBuf};
+
+/// A command as the user has typed it, for the commands that its report suggests.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Typed {
+    /// The words that start the command line.
+    pub program: String,
+    /// The arguments that select the same cases, quoted for a shell.
+    pub arguments: String,
+    /// The directory of the system's file.
+    pub directory: PathBuf,
+    /// The test's name in a headline, if it has no file.
+    #[serde(default)]
+    pub title: Option<String>,
+    /// The command line that runs the case in `TRIBUNAL_SEED`, if `--seed` cannot be appended.
+    #[serde(default)]
+    pub rerun: Option<String>,
+    /// The directory for generated files, if that is not `target` in the test's directory.
+    #[serde(default)]
+    pub target: Option<PathBuf>,
+}
 
 /// Returns `cargo test` with the flags that select the running test program and the named test.
 pub fn cargo_test(test: Option<&str>) -> String {

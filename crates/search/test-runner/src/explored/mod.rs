@@ -188,7 +188,7 @@ impl Explored {
     fn kept_findings(&self) -> &[Finding] {
         let findings = &self.report.findings;
         match self.caller {
-            Caller::Command { .. } => findings,
+            Caller::Command(_) => findings,
             _ => findings.get(..1).unwrap_or_default(),
         }
     }

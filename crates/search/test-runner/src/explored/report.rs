@@ -37,7 +37,7 @@ impl Explored {
         let mut reports = Vec::new();
         let mut unreported = self.files.drafts.list();
         let mut explained = self.later.iter();
-        let is_command = matches!(self.caller, Caller::Command { .. });
+        let is_command = matches!(self.caller, Caller::Command(_));
         let saves_all = all || is_command && self.report.broken.is_none();
 
         let already_reported = usize::from(self.exhibit.is_some());

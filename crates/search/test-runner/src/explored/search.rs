@@ -139,7 +139,7 @@ fn explain(
     stop: &AtomicBool,
     cases: &mut Vec<Counterexample>,
 ) -> Result<(), Broken> {
-    let limit = if matches!(plan.caller, Caller::Command { .. }) { MAX_TRACES } else { 1 };
+    let limit = if matches!(plan.caller, Caller::Command(_)) { MAX_TRACES } else { 1 };
     for finding in failures.report.findings.iter().take(limit) {
         let effort = effort.filter(|_| cases.is_empty());
         let explained = unless_abandoned(|| failures.explain(finding, effort));
@@ -166,7 +166,7 @@ fn prune_drafts(subject: &dyn Subject, plan: &Plan, stop: &AtomicBool, explored:
             let path = caller.shown(&path);
             print(&format!("{name}: removed {path}, because only the first failure is kept"));
         }
-    } else if matches!(caller, Caller::Command { .. }) && budget.first {
+    } else if matches!(caller, Caller::Command(_)) && budget.first {
         discard_unconfirmed(subject, drafts, explored.kept_findings());
     }
 }
@@ -221,7 +221,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
         let owner = match caller {
             Caller::Scenario(_) => Owner::Scenario(&name),
             Caller::Test { .. } => Owner::Test(&name),
-            Caller::Command { .. } => Owner::System(&name),
+            Caller::Command(_) => Owner::System(&name),
         };
         let check = || check_unclaimed(owner, &plan.saved[0], subject.cases());
         unclaimed = unless_abandoned(check).unwrap_or_default();
@@ -254,7 +254,7 @@ fn replay_own_cases(subject: &dyn Subject, plan: &Plan, report: &mut Report) -> 
 
     let mut replayed = Vec::new();
     for (index, path) in paths.iter().enumerate() {
-        if let Caller::Command { .. } = caller {
+        if let Caller::Command(_) = caller {
             print(&format!("{}: replaying {}", caller.title(&name), caller.shown(path)));
         }
         let share = neighbors_left.div_ceil(paths.len() - index);
