@@ -25,7 +25,7 @@ const UNUSED: &str = "seeds calls faults fault_period deadline_s allow_unchecked
     journey replies pending retry success";
 
 /// The hint for a failed step on a machine that depends on others.
-const ALONE: &str = "\n  note     no other machine runs during a machine's `setup` or `prepare`. \
+const ALONE: &str = "no other machine runs during a machine's `setup` or `prepare`. \
     If it needs one, set `prepare = true` at the top of the file instead";
 
 impl GroupTable {
@@ -135,7 +135,7 @@ pub(crate) fn obtain(
     let (prepared, disks) = service::prepare(name, Some(limits)).map_err(|why| {
         let needs_others =
             file.machines.values().any(|group| group.has_steps() && !group.after.is_empty());
-        if needs_others { why + ALONE } else { why }
+        if needs_others { why + &checkers::field!("note", "{ALONE}").below() } else { why }
     })?;
 
     if let Some(line) = encode(&prepared, began)

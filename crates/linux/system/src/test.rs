@@ -274,8 +274,9 @@ impl test_runner::Test for Test {
     fn build(&self, is_optional: bool) -> Result<(), Error> {
         // `with_subject` reports a file that could not be loaded.
         let Ok(system) = &self.system else { return Ok(()) };
-        let progress =
-            &mut |line: &str| test_runner::print(&format!("  build    {}", masked(line)));
+        let progress = &mut |line: &str| {
+            test_runner::print(&checkers::field!("build", "{}", masked(line)).to_string())
+        };
         let built = system.composed.builds.run(&system.passed, is_optional, progress);
         built.map_err(|error| Error::Invalid(masked(&format!("{}: {error}", self.name))))
     }

@@ -45,7 +45,7 @@ const MAX_RELEASERS: usize = 8;
 /// The time between two of those, in which the others can begin to wait again.
 const RELEASE_PERIOD: Duration = Duration::from_millis(200);
 
-const LEAK_NOTE: &str = "\n  note     the same happens after many operations without any fault, \
+const LEAK_NOTE: &str = "the same happens after many operations without any fault, \
     and a restart cures it, so the service leaks something";
 
 impl Processes {
@@ -140,7 +140,7 @@ impl Controls<'_> {
         match self.is_down.then(|| self.exhaustion()) {
             None | Some(Exhaustion::Normal) => {}
             Some(Exhaustion::Leak) => {
-                suspicion.anomaly.message += LEAK_NOTE;
+                suspicion.anomaly.message += &checkers::field!("note", "{LEAK_NOTE}").below();
                 return false;
             }
             // A rate limit, for example, ends by itself.

@@ -121,7 +121,7 @@ fn describe(settings: &[Varied], values: &[usize]) -> String {
     let unusual = settings.iter().zip(values).filter(|(_, index)| **index > 0);
     let texts =
         unusual.map(|(setting, index)| format!("{} = {}", setting.name, setting.values[*index]));
-    format!("\n  settings {}", Vec::from_iter(texts).join(", "))
+    checkers::field!("settings", "{}", Vec::from_iter(texts).join(", ")).below()
 }
 
 impl Prepared {

@@ -223,17 +223,17 @@ fn describe_faults(case: &ServiceCase, Ran { outcome, struck, log, .. }: &mut Ra
 
     let mut lines = String::new();
     if let Some(write) = scenes::scene_of(case) {
-        lines += &format!("\n  scene    the journey just before {write}");
+        lines += &checkers::field!("scene", "the journey just before {write}").below();
     }
     if let Some(step) = sweep::step_name(case)
         && !struck.is_empty()
     {
-        lines += &format!("\n  step     {}", one_line(step));
+        lines += &checkers::field!("step", "{}", one_line(step)).below();
     }
     // Only a run of `[requests]` has a log.
     if !log.is_empty() {
         for fault in struck.iter().take(MAX_FAULTS) {
-            lines += &format!("\n  fault    {fault}");
+            lines += &checkers::field!("fault", "{fault}").below();
         }
     }
 

@@ -407,7 +407,7 @@ impl Fact {
 /// Returns the lines to add to the message of a run that has failed with these facts.
 pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
     let line = |fact: &Fact| match fact {
-        Fact::Suspect(text) => format!("\n  note     {text}"),
+        Fact::Suspect(text) => checkers::field!("note", "{text}").below(),
         _ => String::new(),
     };
     facts.iter().map(line).collect()

@@ -385,11 +385,13 @@ impl<'a> Checks<'a> {
     }
 
     fn suspect(&self, check: FinalCheck, mut message: String, excuse: Excuse) -> Suspicion {
-        message += &format!(
-            "\n  hint     Tribunal checks this with requests of its own, which are not in the \
+        message += &checkers::field!(
+            "hint",
+            "Tribunal checks this with requests of its own, which are not in the \
              trace. If it is intended, set `allow_unchecked = [{:?}]`",
             check.name()
-        );
+        )
+        .below();
         let shapes = self.by_shape(self.input.calls().iter().cloned(), &mut BTreeSet::new());
         Suspicion {
             check,

@@ -157,7 +157,7 @@ mod cache {
     ) -> Result<Option<image::Image>, Error> {
         let load = |name: &str| {
             let source = Source::parse(name, "".as_ref())?;
-            cache.load(&source, &mut |line| eprintln!("  image    {line}"))
+            cache.load(&source, &mut |line| eprintln!("{}", checkers::field!("image", "{line}")))
         };
         let Some(recorded) = recorded else { return load(name).map(Some) };
         let (id, digest) = recorded.split_once(' ').unzip();

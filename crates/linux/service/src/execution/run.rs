@@ -53,7 +53,7 @@ use world::{FaultKind, Faults};
 const LAST_DROP_TIME: u64 = 1_000_000_000;
 
 /// Few storage engines survive this fault, so a user may have to accept the failure.
-const FAILED_SYNC_NOTE: &str = "\n  note     this case has the fault failed_sync: Linux then drops \
+const FAILED_SYNC_NOTE: &str = "this case has the fault failed_sync: Linux then drops \
     the unwritten pages, but goes on reading them from its cache. If you accept that risk, set \
     `faults = \"default,-failed_sync\"`";
 
@@ -242,17 +242,18 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
 
     for anomaly in failures_of(&mut verdict, &mut clients.answers) {
         if let Some(panic) = trace.first_panic.as_ref().filter(|_| !input.options.is_plain) {
-            anomaly.message += &format!("\n  note     the first panic was earlier: {panic}");
+            anomaly.message +=
+                &checkers::field!("note", "the first panic was earlier: {panic}").below();
         }
         if faults.plan.effects().has(FaultKind::FailedSync) && !input.is_system() {
-            anomaly.message += FAILED_SYNC_NOTE;
+            anomaly.message += &checkers::field!("note", "{FAILED_SYNC_NOTE}").below();
         }
         if let Some(case) = input.case() {
             anomaly.message += &vary::describe(case);
             anomaly.message += &variations::describe(case);
         }
         for assumption in assumptions().filter_map(|fact| fact.assumption()) {
-            anomaly.message += &format!("\n  assumed  {assumption}");
+            anomaly.message += &checkers::field!("assumed", "{assumption}").below();
         }
     }
     verdict

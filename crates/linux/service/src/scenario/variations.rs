@@ -149,15 +149,17 @@ fn add_hang_ups(case: &mut ServiceCase, rng: &mut Rng) {
 pub(crate) fn describe(case: &ServiceCase) -> String {
     let explain = |variation: Variation| match variation {
         Variation::MultiThread => {
-            "\n  varied   the nodes have tokio's multi-thread runtime, as under `#[tokio::main]`. \
+            "the nodes have tokio's multi-thread runtime, as under `#[tokio::main]`. \
              If yours never do, set `flavor = \"current_thread\"`"
         }
         Variation::BusyNode => {
-            "\n  varied   the nodes are busy (the fault `pause`): requests arrive together, and a \
+            "the nodes are busy (the fault `pause`): requests arrive together, and a \
              task can yield at an await that is ready"
         }
         // The trace shows each of these.
         Variation::EarlyHangUp => "",
     };
-    Variation::ALL.into_iter().filter(|variation| variation.is_in(case)).map(explain).collect()
+    let texts = Variation::ALL.into_iter().filter(|variation| variation.is_in(case)).map(explain);
+    let texts = texts.filter(|text| !text.is_empty());
+    texts.map(|text| checkers::field!("varied", "{text}").below()).collect()
 }

@@ -56,7 +56,11 @@ pub(super) fn reset(case: &ServiceCase, name: &str) -> ServiceCase {
 pub(crate) fn describe(case: &ServiceCase) -> String {
     let all =
         Vec::from_iter(case.settings.vary.iter().map(|(name, value)| format!("{name} = {value}")));
-    if all.is_empty() { String::new() } else { format!("\n  settings {}", all.join(", ")) }
+    if all.is_empty() {
+        String::new()
+    } else {
+        checkers::field!("settings", "{}", all.join(", ")).below()
+    }
 }
 
 /// Describes each value of a case that its run could not use, given the run's settings.

@@ -66,7 +66,7 @@ fn rust_failure(report: &str, errors: &str) -> Option<Anomaly> {
     let is_other = |last: &&PrintedPanic| is_alone && last.anomaly("") != failure;
     if let Some(last) = panics.last().filter(is_other) {
         let other = last.anomaly("a thread");
-        failure.message += &format!("\n  also     {}", other.message);
+        failure.message += &checkers::field!("also", "{}", other.message).below();
         add_alias(&mut failure, &other);
     }
     Some(failure)

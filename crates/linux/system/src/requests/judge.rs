@@ -219,8 +219,11 @@ impl SerialJudge {
     fn blame(&self, serial: &Serial, mut verdict: Verdict) -> Verdict {
         if let Some(message) = message_mut(&mut verdict) {
             let order = self.requests().describe(&serial.order);
-            *message +=
-                &format!("\n  note     this happened without faults, in the serial run of {order}");
+            *message += &checkers::field!(
+                "note",
+                "this happened without faults, in the serial run of {order}"
+            )
+            .below();
         }
         verdict
     }

@@ -101,9 +101,11 @@ impl Name {
         }
 
         // The line must start the file, or TOML puts it in the last table.
-        anomaly.message += &format!(
-            "\n  hint     to search past it, start the test's file with `ignore = [{{ {entry} }}]`"
-        );
+        anomaly.message += &checkers::field!(
+            "hint",
+            "to search past it, start the test's file with `ignore = [{{ {entry} }}]`"
+        )
+        .below();
     }
 }
 

@@ -109,7 +109,7 @@ pub(in crate::execution) fn check(
                      failure was `{anomaly}`)"
                 ));
             } else {
-                anomaly.message += &format!("\n  note     {why}");
+                anomaly.message += &checkers::field!("note", "{why}").below();
             }
         }
         findings.add(Fact::Static { path, role });

@@ -30,10 +30,12 @@ pub(super) fn restart_hint(state: &State, node: NodeId, status: Option<i32>) -> 
 
     let group = topology.group_name(node);
     if !input.is_system() {
-        return format!(
-            "\n  hint     if {group} may exit, and production restarts it, call \
+        return checkers::field!(
+            "hint",
+            "if {group} may exit, and production restarts it, call \
              `Machine::restart_on_exit`"
-        );
+        )
+        .below();
     }
 
     let mut needed = dependencies(topology, trace, node).into_iter();
@@ -45,10 +47,12 @@ pub(super) fn restart_hint(state: &State, node: NodeId, status: Option<i32>) -> 
         Some(_) => "`restart: on-failure` for it in the Compose file".to_owned(),
         None => format!("`restart = true` in [machines.{group}]"),
     };
-    format!(
-        "\n  hint     {} was unavailable: if production restarts {group}, set {setting}",
+    checkers::field!(
+        "hint",
+        "{} was unavailable: if production restarts {group}, set {setting}",
         topology.name(server)
     )
+    .below()
 }
 
 /// Returns the machines to which a node has sent requests. If there are none, its first connection

@@ -55,16 +55,20 @@ impl State {
         let group = self.topology.group_name(node);
         let allowance = self.topology.allowance(node);
         if allowance > 0 {
-            return format!(
-                "\n  note     {group} has already lost the {allowance} that it may lose"
-            );
+            return checkers::field!(
+                "note",
+                "{group} has already lost the {allowance} that it may lose"
+            )
+            .below();
         }
         let setting = match self.input.is_system() {
             true => format!("set `may_lose = 1` in [machines.{group}]"),
             false => "call `Machine::may_lose`".to_owned(),
         };
-        format!(
-            "\n  hint     a fault had hit its disk. If the others may go on without it, {setting}"
+        checkers::field!(
+            "hint",
+            "a fault had hit its disk. If the others may go on without it, {setting}"
         )
+        .below()
     }
 }

@@ -226,7 +226,11 @@ impl SharedRun {
         let is_first_run = state.input.is_first_run();
         let mut text = format!("{name} {why}{}", state.loss_hint(node));
         if is_first_run {
-            text += "\n  hint     check what it must do to be ready, or raise `startup_time`";
+            text += &checkers::field!(
+                "hint",
+                "check what it must do to be ready, or raise `startup_time`"
+            )
+            .below();
         }
 
         // A machine that fails its initial start suggests a mistake in the test, so the verdict is

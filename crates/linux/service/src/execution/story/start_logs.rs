@@ -31,14 +31,16 @@ pub(in crate::execution) fn explain_start(state: &State, test: &str) -> String {
         // Most programs fall back to another call after `ENOSYS`. One that cannot, such as one that
         // needs `io_uring`, may crash without saying why.
         if let Fact::Fallback(call) = fact {
-            lines += &format!(
-                "\n  note     a program called {call}, which is not simulated and fails with \
+            lines += &checkers::field!(
+                "note",
+                "a program called {call}, which is not simulated and fails with \
                  ENOSYS"
-            );
+            )
+            .below();
         }
     }
     for note in input.options.notes.iter() {
-        lines += &format!("\n  note     {note}");
+        lines += &checkers::field!("note", "{note}").below();
     }
     format!("{lines}\n  logs     {logs}")
 }

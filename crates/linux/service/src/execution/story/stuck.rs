@@ -100,11 +100,13 @@ fn explain_missing_tasks(topology: &Topology, id: kernel::Id) -> String {
         true => "its runtime's thread is blocked",
         false => "none is in an unoptimized `async` block of yours, with debug information",
     };
-    format!("\n  note     the tasks of {} are not shown, because {why}", topology.peer_name(id))
+    checkers::field!("note", "the tasks of {} are not shown, because {why}", topology.peer_name(id))
+        .below()
 }
 
 fn explain_unwatched(why: Unwatched) -> String {
-    format!("\n  note     these are threads. The awaits of tasks are not shown, because {why}")
+    checkers::field!("note", "these are threads. The awaits of tasks are not shown, because {why}")
+        .below()
 }
 
 /// Tasks that wait at the same lines.

@@ -263,7 +263,8 @@ fn rule_after_failed_patient_run(mut first: Ruling, failure: Verdict) -> Result<
         && let Some(other) = failure.anomaly()
     {
         let signature = one_line(&other.signature());
-        anomaly.message += &format!("\n  note     with more time, it ends in {signature}");
+        anomaly.message +=
+            &checkers::field!("note", "with more time, it ends in {signature}").below();
     }
     Ok(first)
 }

@@ -158,7 +158,7 @@ impl Requester<'_> {
                 to.machine,
                 response.status
             );
-            text += &format!("\n  {label:9}{}", one_line(&masked(&line)));
+            text += &checkers::field!(label, "{}", one_line(&masked(&line))).below();
         }
 
         let advice = self.run.driver.network().unreachable_listener().unwrap_or_else(|| {
