@@ -17,7 +17,7 @@ use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
 use explorer::page::{Inside, Run, origin_facts};
-use explorer::{Replay, repro, story};
+use explorer::{repro, story};
 use std::path::{Path, PathBuf};
 
 /// Write an HTML report that shows what happens in a saved case, or in a recorded history
@@ -67,10 +67,10 @@ impl Format {
         }
     }
 
-    fn render(self, run: &Run<'_>, replay: &Replay) -> String {
+    fn render(self, run: &Run<'_>) -> String {
         match self {
             Self::Html => run.html(),
-            Self::Story => replay.story.join("\n") + "\n",
+            Self::Story => run.story.join("\n") + "\n",
             Self::Perfetto => perfetto::trace(run).to_string(),
             Self::Shiviz => shiviz::log(run),
             Self::Mermaid => mermaid::diagram(run),
@@ -119,26 +119,16 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
     let (path, text, name) = (&case.saved.path, &case.saved.text, &case.header.case.scenario);
     let replay = case.replay(false)?;
     let inside = match format {
-        Format::Html | Format::Json => {
-            case.cases.inside(&case.saved).with_story(&replay.story, &replay.links)
-        }
+        Format::Html | Format::Json => case.cases.inside(&case.saved),
         _ => Inside::default(),
     };
     let mutant = repros::mutant(text).map(|mutant| mutant.to_string());
-    let run = Run {
-        title: story::title(name, mutant.as_deref()),
-        verdict: &replay.outcome.verdict,
-        command: repros::command(&["replay"], path),
-        // Omit the seed if the replay differs from the saved run, because the seed may no longer
-        // produce this case.
-        facts: [("saved", path.display().to_string())]
-            .into_iter()
-            .chain(origin_facts(text).filter(|_| replay.note().is_none()))
-            .chain([("digest", repro::hex(replay.outcome.digest))])
-            .collect(),
-        names: &replay.names,
-        events: world::parts::without_attachments(&replay.events),
-        inside: &inside,
-    };
-    Ok(format.render(&run, &replay))
+    let title = story::title(name, mutant.as_deref());
+    let mut run = Run::of_replay(&replay, title, repros::command(&["replay"], path), &inside);
+
+    // Omit the seed if the replay differs from the saved run, because the seed may no longer
+    // produce this case.
+    let seed = origin_facts(text).filter(|_| replay.note().is_none());
+    run.facts.splice(..0, [("saved", path.display().to_string())].into_iter().chain(seed));
+    Ok(format.render(&run))
 }

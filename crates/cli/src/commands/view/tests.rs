@@ -35,6 +35,8 @@ fn with_run<T>(f: impl FnOnce(&Run<'_>) -> T) -> T {
         command: "tribunal replay 4f1c".into(),
         facts: Vec::new(),
         names: &names,
+        story: &[],
+        links: &[],
         events: &events,
         inside: &Inside::default(),
     })

@@ -47,7 +47,7 @@ pub enum Tag {
     Preemption,
     /// One of the two calls that have broken an invariant.
     Claim,
-    /// An attachment like `History`: the text of the file with this path, which the test has written.
+    /// An attachment like `History`: the text that the test has written to the file with this path.
     File(String),
     /// The reason why a message was dropped. The event's text starts with it, and a colon.
     Dropped(String),

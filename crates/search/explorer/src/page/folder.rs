@@ -10,7 +10,7 @@ use checkers::{Verdict, field};
 use html_report::write;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use world::parts::{Tag, without_attachments};
+use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
 /// A failure's folder.
@@ -38,7 +38,6 @@ impl Folder {
         root: &Path,
     ) -> io::Result<Self> {
         let verdict = Verdict::Violated(exhibit.anomaly.clone());
-        let inside = &inside.clone().with_story(&exhibit.story, &exhibit.links);
         let run = Run::of_failure(exhibit, &verdict, inside, command);
         Self::write(&run, &exhibit.events, root.join(repro::id(&exhibit.repro)))
     }
@@ -48,15 +47,8 @@ impl Folder {
     /// # Errors
     /// If a file cannot be written.
     pub fn of_replay(replay: &Replay, file: &Path, command: &str, root: &Path) -> io::Result<Self> {
-        let run = Run {
-            title: file.display().to_string(),
-            verdict: &replay.outcome.verdict,
-            command: command.to_owned(),
-            facts: vec![("digest", repro::hex(replay.outcome.digest))],
-            names: &replay.names,
-            events: without_attachments(&replay.events),
-            inside: &Inside::default().with_story(&replay.story, &replay.links),
-        };
+        let inside = &Inside::default();
+        let run = Run::of_replay(replay, file.display().to_string(), command.to_owned(), inside);
         Self::write(&run, &replay.events, root.join(file.file_stem().unwrap_or_default()))
     }
 

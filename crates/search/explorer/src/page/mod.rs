@@ -8,6 +8,7 @@ mod witness;
 use crate::any::AnyScenario;
 use crate::case::repro;
 use crate::report::counterexample::{Counterexample, seed_flags};
+use crate::report::replayed::Replay;
 use crate::report::story;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
@@ -33,18 +34,19 @@ pub struct Run<'a> {
     pub names: &'a [String],
     /// Every event.
     pub events: &'a [TraceEvent],
+    /// The lines of the trace, with which the page opens.
+    pub story: &'a [String],
+    /// The event of each of those lines. Notes at the end have no entry.
+    pub links: &'a [Option<usize>],
     /// The explanation of the failure, and the nodes' states and logs.
     pub inside: &'a Inside,
 }
 
-/// Details beyond the trace: the story, the failure's explanation, and the nodes' states and logs.
+/// Details beyond the trace: the failure's explanation, and the nodes' states and logs.
 #[derive(Clone, Debug, Default)]
 pub struct Inside {
     why: Option<Why>,
     states: Vec<Seen>,
-    story: Vec<String>,
-    /// The event of each of the story's lines. Notes at its end have no entry.
-    links: Vec<Option<usize>>,
 }
 
 impl Inside {
@@ -57,19 +59,12 @@ impl Inside {
         Self {
             why: scenario.why(path, text).ok().flatten(),
             states: scenario.look(path, text).unwrap_or_default(),
-            ..Self::default()
         }
     }
 
     /// Returns the details of a case that has an explanation, but no states.
     pub fn explained(why: Option<Why>) -> Self {
         Self { why, ..Self::default() }
-    }
-
-    /// Adds the lines of the run's story, with which the page then opens.
-    #[must_use]
-    pub fn with_story(self, story: &[String], links: &[Option<usize>]) -> Self {
-        Self { story: story.to_vec(), links: links.to_vec(), ..self }
     }
 
     /// Returns the explanation of the failure.
@@ -91,9 +86,9 @@ impl Run<'_> {
         let invocations = invocations.unwrap_or_default();
         let places = self.places().into_iter().chain(invocations.iter().flatten().copied());
 
-        let cut = Cut::new(self.events.len(), places, &self.inside.links);
-        let links = self.inside.links.iter().copied().chain(std::iter::repeat(None));
-        let lines = self.inside.story.iter().zip(links).map(
+        let cut = Cut::new(self.events.len(), places, self.links);
+        let links = self.links.iter().copied().chain(std::iter::repeat(None));
+        let lines = self.story.iter().zip(links).map(
             |(text, link)| json!({ "text": text, "event": link.map(|index| cut.place(index)) }),
         );
 
@@ -232,12 +227,31 @@ pub fn save(
 ) -> std::io::Result<PathBuf> {
     let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
     let verdict = Verdict::Violated(exhibit.anomaly.clone());
-    let inside = &inside.clone().with_story(&exhibit.story, &exhibit.links);
     write(&path, &Run::of_failure(exhibit, &verdict, inside, command).html())?;
     Ok(path)
 }
 
 impl<'a> Run<'a> {
+    /// Creates the page of a replay, whose only fact is its digest.
+    pub fn of_replay(
+        replay: &'a Replay,
+        title: String,
+        command: String,
+        inside: &'a Inside,
+    ) -> Self {
+        Self {
+            title,
+            verdict: &replay.outcome.verdict,
+            command,
+            facts: vec![("digest", repro::hex(replay.outcome.digest))],
+            names: &replay.names,
+            story: &replay.story,
+            links: &replay.links,
+            events: without_attachments(&replay.events),
+            inside,
+        }
+    }
+
     fn of_failure(
         exhibit: &'a Counterexample,
         verdict: &'a Verdict,
@@ -254,6 +268,8 @@ impl<'a> Run<'a> {
                 .chain([("digest", repro::hex(exhibit.small_digest))])
                 .collect(),
             names: &exhibit.names,
+            story: &exhibit.story,
+            links: &exhibit.links,
             events: without_attachments(&exhibit.events),
             inside,
         }
