@@ -75,11 +75,9 @@ const PRIVATE_WORDS: [&str; 6] = ["aftershock", "brief", "exhibit", "narrow", "s
 
 /// The attribute that hides an item, split so that this file does not match it.
 const HIDDEN: &str = concat!("doc(", "hidden)");
-/// The most hidden items in the repository. Users can still call one, so each blurs what is stable.
-const MAX_HIDDEN: usize = 20;
-/// The files of `Scenario` and `Engine`, whose hidden hooks for services are not counted.
-const HOOKS: [&str; 2] =
-    ["crates/search/explorer/src/run/scenario.rs", "crates/search/explorer/src/run/engine.rs"];
+/// The only file that may hide an item: the module that the attribute's expansion calls. Users can
+/// still call a hidden item, so any other would blur what is stable.
+const MAY_HIDE: &str = "crates/tribunal/src/lib.rs";
 /// The other projects' crates that `tribunal` re-exports whole.
 const REEXPORTED: [&str; 2] = ["proptest", "serde"];
 
@@ -209,15 +207,8 @@ fn deprecations(file: &File) -> Vec<String> {
 }
 
 fn hidden_items(sources: &[File]) -> Vec<String> {
-    let mut places = Vec::new();
-    for file in sources.iter().filter(|file| !HOOKS.contains(&file.path.as_str())) {
-        let lines = (1..).zip(file.text.lines()).filter(|(_, line)| line.contains(HIDDEN));
-        places.extend(lines.map(|(n, _)| format!("{}:{n}", file.path)));
-    }
-    if places.len() <= MAX_HIDDEN {
-        return Vec::new();
-    }
-    vec![format!("more than {MAX_HIDDEN} hidden items: {}", places.join(", "))]
+    let hides = |file: &&File| file.path != MAY_HIDE && file.text.contains(HIDDEN);
+    sources.iter().filter(hides).map(|file| format!("{}: hides an item", file.path)).collect()
 }
 
 /// Returns the paths that a file's `pub use` declarations export, such as `a::B` and `a::*`.
@@ -455,9 +446,7 @@ fn a_blurred_boundary_is_caught() {
     let node = |text: &str| File::new("crates/protocol/node/src/lib.rs", text);
     assert_eq!(deprecations(&node(concat!("#[", "deprecated]\npub fn f() {}\n"))).len(), 1);
 
-    let hidden = |count| [node(&format!("#[{HIDDEN}]\n").repeat(count))];
-    hold(hidden_items(&hidden(MAX_HIDDEN)));
-    assert_eq!(hidden_items(&hidden(MAX_HIDDEN + 1)).len(), 1);
+    assert_eq!(hidden_items(&[node(&format!("#[{HIDDEN}]\n"))]).len(), 1);
 
     let export = |text| {
         let facade = File::new("crates/tribunal/src/a.rs", text);

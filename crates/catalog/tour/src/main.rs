@@ -3,6 +3,7 @@
 //! It leaves out the command line, the simulated kernel and most of the catalog, which take most
 //! of the build.
 
+use explorer::Exceptions as _;
 use explorer::any::CaseSource;
 use explorer::{AnyScenario, Budget, Effort, Progress, any::boxed, story};
 

@@ -3,11 +3,12 @@
 use crate::evidence::Evidence;
 use crate::evidence::liveness::{Excused, Liveness};
 use crate::evidence::recovery::{Controls, Observed};
+use crate::narration::Exchange;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use crate::scenario::{FirstRun, ServiceCase};
 use crate::test::Varied;
-use explorer::engine::{Brief, Exchange, Scheduled};
+use explorer::simulator::{Brief, Scheduled};
 use explorer::{Outcome, Record};
 use history::requests::{Entry, Serial};
 use serde::{Deserialize, Serialize};
@@ -126,12 +127,12 @@ pub(crate) struct Ran {
     /// Whether a power loss has discarded or torn a write.
     pub(crate) has_lost_writes: bool,
     pub(crate) exchanges: Vec<Exchange>,
-    /// See [`Traced::horizon`](explorer::engine::Traced::horizon).
+    /// See `Annotations::horizon`.
     pub(crate) horizon: Option<u64>,
     pub(crate) record: Record,
     pub(crate) payloads: Payloads,
     pub(crate) insight: Insight,
-    /// See [`Traced::drift`](explorer::engine::Traced::drift).
+    /// See [`Traced::drift`](explorer::simulator::Traced::drift).
     pub(crate) drift: Vec<String>,
     /// The scheduler's decisions, unless the run's process has died.
     pub(crate) scheduled: Option<Scheduled>,

@@ -60,7 +60,9 @@ pub use serde;
 // The parts from which the command line and other engines are built.
 pub use {
     any::Rerun,
-    campaign::{Shard, Share, campaign_of, explore_shard, explore_while, merge, seed_of},
+    campaign::{
+        Exceptions, Shard, Share, campaign_of, explore_shard, explore_while, merge, seed_of,
+    },
     case::{engine, repro, simulator},
     engine::Engine,
     engines::heap::{Outcome, Record, judge, judge_recorded},
@@ -77,9 +79,10 @@ pub use {
 // For Tribunal's other crates.
 pub use {
     case::value::Data,
+    checkers::{field, message::Field},
     generate::seeds::{batch_of, first_batch, is_scheduled},
     html_report::printable,
-    report::{invocation, json, output, unclaimed, verbosity},
+    report::{counterexample, invocation, output, unclaimed, verbosity},
     run::{abandon, catalog_entry::CatalogEntry, focus::Focus, logs, signature, term::Term},
     triage::drafts::{self, Drafts},
 };

@@ -1,6 +1,7 @@
 //! Every kind of fault takes effect in the default search and in fuzz targets.
 
 use crate::{campaign, scenario};
+use explorer::Exceptions as _;
 use explorer::campaign::fuzz::run_input;
 use explorer::{AnyScenario, Budget, CaseOptions, Outcome};
 use world::Faults;

@@ -1,5 +1,6 @@
 //! Each naive protocol shows the flaw that it is named for.
 
+use explorer::Exceptions as _;
 use explorer::any::CaseSource;
 use explorer::{AnyScenario, Budget, Counterexample, Effort, Expected, Progress};
 

@@ -3,6 +3,7 @@
 #[path = "../../../../../fuzz/common/families.rs"]
 mod families;
 
+use explorer::Exceptions as _;
 use explorer::any::boxed;
 use explorer::campaign::fuzz::run_input;
 use explorer::{AnyScenario, Budget, CaseOptions, Outcome};

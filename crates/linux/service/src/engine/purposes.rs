@@ -8,13 +8,13 @@ use super::build_id;
 use super::inputs::{self, LINKER_CACHE};
 use super::processes::{Processes, hash_bytes};
 use crate::job::CUT_SHORT;
+use crate::narration::Annotations;
 use crate::protocol::{Course, Detail, Disk, Ran, Request};
 use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, anchors};
 use checkers::Verdict;
 use explorer::Outcome;
-use explorer::engine::{Brief, Scheduled, Traced};
-use explorer::simulator::{Purpose, Snapshots};
+use explorer::simulator::{Brief, Purpose, Scheduled, Snapshots, Traced};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -35,9 +35,9 @@ impl From<Ran> for Traced {
             ran;
         let meanings =
             payloads.iter().filter_map(|(index, payload)| Some((*index, payload.meaning()?)));
-        let meanings = meanings.collect();
-        let data = Rc::new(RunData { payloads, insight, evidence });
-        Self { meanings, exchanges, horizon, drift, data, ..(outcome, record).into() }
+        let annotations = Annotations { meanings: meanings.collect(), exchanges, horizon };
+        let data = Rc::new(RunData { payloads, insight, evidence, annotations });
+        Self { drift, data, ..(outcome, record).into() }
     }
 }
 

@@ -25,6 +25,7 @@ pub use facts::{CaseResult, Fact, Variation};
 
 use checkers::Verdict;
 use explorer::Budget;
+use explorer::Exceptions as _;
 use explorer::campaign::Rank;
 use explorer::signature::matches_pattern;
 use explorer::simulator::Counted;

@@ -11,9 +11,10 @@
 //! 3. Where its reply goes ([`add_replies`]). It shares the request's line, unless that would hide
 //!    a wait or misstate the order of events.
 
-use explorer::engine::{Exchange, Intent};
+use crate::narration::Exchange;
 use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, clip};
 use explorer::story::{servers, time};
+use history::Intent;
 use world::{EventKind, TraceEvent};
 
 /// A longer pause between two requests ends a burst, in nanoseconds.

@@ -5,9 +5,9 @@
 //!
 //! Messages have no type, so repetitions are found by their *shape*: the text without digits.
 
+use super::Annotations;
 use super::without_digits;
 use explorer::Record;
-use explorer::engine::Traced;
 use explorer::story::parts::{
     FxHashMap, FxHashSet, Line, Narrator, Rank, has_programs, narrated_events,
 };
@@ -35,8 +35,12 @@ const LASTING: Faults = Faults::of(&[
 ]);
 
 /// Returns all lines of a run's trace, before any are hidden.
-pub(super) fn lines(run: &Traced, faults: &[Fault], names: &[String]) -> Vec<Line> {
-    let record = &run.record;
+pub(super) fn lines(
+    record: &Record,
+    run: &Annotations,
+    faults: &[Fault],
+    names: &[String],
+) -> Vec<Line> {
     let mut lines = ServiceLines {
         requests_read: run.exchanges.iter().filter_map(|exchange| exchange.read_at).collect(),
         callers: record

@@ -7,17 +7,19 @@
 //! - `causal`: chooses the lines of a run with programs
 //! - `why`: explains a failure, with the moment from `certainty`
 
+mod annotations;
 mod causal;
 mod certainty;
 mod exchanges;
 mod lines;
 mod why;
 
+pub(crate) use annotations::{Annotations, Exchange, Meaning};
 pub(crate) use why::explain;
 
-use explorer::engine::Traced;
-use explorer::story::MOST_LINES;
+use explorer::Record;
 use explorer::story::parts::{Layout, Line, MAX_LOGS, has_programs, log_events, shorten};
+use explorer::story::{MOST_LINES, Trace};
 use std::collections::BTreeSet;
 use world::{EventKind, Fault, TraceEvent};
 
@@ -27,12 +29,17 @@ const MAX_STARTUP_LOGS: usize = 3;
 const MAX_STARTUP_LINES: usize = 6;
 
 /// Returns the lines of a run's trace. `names` has the name of each machine.
-pub(crate) fn trace(run: &Traced, faults: &[Fault], names: &[String]) -> Vec<String> {
-    let events = &run.record.events[..];
-    let lines = lines::lines(run, faults, names);
+pub(crate) fn trace(
+    record: &Record,
+    run: &Annotations,
+    faults: &[Fault],
+    names: &[String],
+) -> Trace {
+    let events = &record.events[..];
+    let lines = lines::lines(record, run, faults, names);
 
     if has_programs(events) {
-        let rows = causal::choose(lines, run, faults, names);
+        let rows = causal::choose(lines, record, run, faults, names);
         let layout = Layout { rows: &rows, events, names, logs: &[], omitted_logs: 0 };
         // Columns would leave no space for decoded statements.
         let is_decoded = !run.exchanges.is_empty();

@@ -3,7 +3,8 @@
 use super::anchors::Insight;
 use super::config::{Firing, LostWrite, Preemption};
 use crate::evidence::Evidence;
-use explorer::engine::{Meaning, Traced};
+use crate::narration::{Annotations, Meaning};
+use explorer::simulator::Traced;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use world::TraceEvent;
@@ -28,6 +29,7 @@ pub(crate) struct RunData {
     pub(crate) payloads: Payloads,
     pub(crate) insight: Insight,
     pub(crate) evidence: Evidence,
+    pub(crate) annotations: Annotations,
 }
 
 impl EventData {

@@ -33,7 +33,7 @@ use crate::kinds::{AIMED_KINDS, NAME_FAULTS};
 use crate::test::Test;
 use crate::workload::Workload;
 use checkers::Anomaly;
-use explorer::engine::{Brief, Traced};
+use explorer::simulator::{Brief, Traced};
 use explorer::{Data, Expected};
 use node::NodeId;
 use std::collections::BTreeSet;

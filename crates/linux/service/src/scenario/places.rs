@@ -6,7 +6,7 @@
 
 use super::ServiceCase;
 use super::event::EventData;
-use explorer::engine::Traced;
+use explorer::simulator::Traced;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::Syscall;

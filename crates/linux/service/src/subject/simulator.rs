@@ -6,10 +6,11 @@ use crate::kinds::{ALL_KINDS, NAME};
 use crate::narration;
 use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, places, shrink};
-use explorer::engine::{Brief, Scheduled, Traced};
 use explorer::simulator::{
-    AnyCase, Candidates, CaseSpace, Cost, Counted, Pass, Properties, Simulator, Watch, erase, typed,
+    AnyCase, Brief, Candidates, CaseSpace, Cost, Counted, Pass, Properties, Scheduled, Simulator,
+    Traced, Watch, erase, typed,
 };
+use explorer::story::Trace;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -82,8 +83,10 @@ impl Simulator for Trials<'_> {
         Some(places::near(run, index))
     }
 
-    fn narrate(&self, run: &Traced, case: &AnyCase) -> Option<Vec<String>> {
-        Some(narration::trace(run, &case.faults, &self.space().machine_names(case)))
+    fn narrate(&self, run: &Traced, case: &AnyCase) -> Option<Trace> {
+        let RunData { annotations, .. } = run.data.downcast_ref()?;
+        let names = self.space().machine_names(case);
+        Some(narration::trace(&run.record, annotations, &case.faults, &names))
     }
 
     fn unusual_settings(&self, case: &AnyCase) -> Vec<(String, AnyCase)> {

@@ -19,7 +19,7 @@ use world::{FaultKind, Faults, Seed};
 /// The entry of [`Budget::except`] that stands for all failures outside the scenario's focus.
 /// Users write literals of `Budget`, so it cannot have a private field for this.
 const OUTSIDE_FOCUS: &str = "(outside the focus)";
-/// The entry of [`Budget::except`] that stands for [`Budget::past_replies`], which cannot have a
+/// The entry of [`Budget::except`] that stands for [`Exceptions::past_replies`], which cannot have a
 /// field either. It matches no failure.
 const PAST_REPLIES: &str = "(past replies)";
 
@@ -111,11 +111,34 @@ impl Budget {
     }
 }
 
-// For Tribunal's other crates.
-#[doc(hidden)]
-impl Budget {
+/// The failures that a [`Budget`] ignores or goes on after. This is a trait so that users, who can
+/// name `Budget`, cannot call these methods.
+pub trait Exceptions {
     /// Restricts the cases to the faults and sizes of `focus`, and ignores failures outside it.
-    pub fn focused(mut self, focus: Focus) -> Self {
+    fn focused(self, focus: Focus) -> Self;
+
+    /// Keeps searching, even with `first`, after a case that differs from a serial run only in its
+    /// replies. Such a difference is common and often harmless, so stopping there could hide a
+    /// later case with a lost update.
+    #[must_use]
+    fn past_replies(self) -> Self;
+
+    /// Returns whether this failure ends the search. The caller must check separately whether the
+    /// failure is ignored.
+    fn stops_at(&self, anomaly: &Anomaly) -> bool;
+
+    /// Iterates over the entries of `except` that the user has written.
+    fn patterns(&self) -> impl Iterator<Item = &String>;
+
+    /// Returns the kinds of faults that a thorough search with this budget should exercise.
+    fn expected_faults(&self, shape: &Shape) -> Faults;
+
+    /// Returns whether `except` lists this anomaly.
+    fn excepts(&self, anomaly: &Anomaly) -> bool;
+}
+
+impl Exceptions for Budget {
+    fn focused(mut self, focus: Focus) -> Self {
         self.narrow.faults = focus.faults;
         self.narrow.max_calls = focus.max_calls;
         self.narrow.max_faults = focus.max_faults;
@@ -123,37 +146,28 @@ impl Budget {
         self
     }
 
-    /// Keeps searching, even with `first`, after a case that differs from a serial run only in its
-    /// replies. Such a difference is common and often harmless, so stopping there could hide a
-    /// later case with a lost update.
-    #[must_use]
-    pub fn past_replies(mut self) -> Self {
+    fn past_replies(mut self) -> Self {
         self.except.push(PAST_REPLIES.to_owned());
         self
     }
 
-    /// Returns whether this failure ends the search. The caller must check separately whether the
-    /// failure is ignored.
-    pub fn stops_at(&self, anomaly: &Anomaly) -> bool {
+    fn stops_at(&self, anomaly: &Anomaly) -> bool {
         let passes_replies = self.except.iter().any(|entry| entry == PAST_REPLIES);
         self.first && !(passes_replies && Rank::of(anomaly) == Rank::Reply)
     }
 
-    /// Iterates over the entries of `except` that the user has written.
-    pub fn patterns(&self) -> impl Iterator<Item = &String> {
+    fn patterns(&self) -> impl Iterator<Item = &String> {
         self.except.iter().filter(|entry| ![OUTSIDE_FOCUS, PAST_REPLIES].contains(&entry.as_str()))
     }
 
-    /// Returns the kinds of faults that a thorough search with this budget should exercise.
-    pub fn expected_faults(&self, shape: &Shape) -> Faults {
+    fn expected_faults(&self, shape: &Shape) -> Faults {
         let kinds = self.fault_kinds(shape);
 
         // `Faults::ALL` includes `retire`, but only `may_lose` gives it a node to remove.
         if shape.may_lose == 0 { kinds.without(Faults::of(&[FaultKind::Retire])) } else { kinds }
     }
 
-    /// Returns whether `except` lists this anomaly.
-    pub fn excepts(&self, anomaly: &Anomaly) -> bool {
+    fn excepts(&self, anomaly: &Anomaly) -> bool {
         self.patterns().any(|known| signature::matches_pattern(anomaly, known))
     }
 }

@@ -5,6 +5,7 @@
 //! of threads. A *shard* is the range of cases that one machine runs, and a *sweep* is a systematic
 //! search.
 
+use super::budget::Exceptions as _;
 use super::budget::{Budget, Progress};
 use super::results::{Broken, Report};
 use super::stats::{Merged, Stats};

@@ -17,11 +17,11 @@ mod stats;
 mod token;
 
 pub use crate::generate::seeds::{campaign_of, seed_of};
-pub use budget::{Budget, Progress};
+pub use budget::{Budget, Exceptions, Progress};
 pub(crate) use execute::run;
 pub use execute::{explore, explore_while};
 pub use rank::Rank;
-pub use results::{Broken, Finding, Report, Tally};
+pub use results::{Broken, Finding, Report, Tally, empty_report};
 pub use shard::{Shard, Share, explore_shard, merge};
 pub(crate) use single::{Single, run_seed};
 pub use token::SeedToken;

@@ -229,35 +229,31 @@ impl Report {
     }
 }
 
-// For Tribunal's other crates.
-#[doc(hidden)]
-impl Report {
-    /// Returns the report of a search that has run no case.
-    pub fn empty(scenario: &str) -> Self {
-        Self {
-            scenario: scenario.to_owned(),
-            mutant: None,
-            campaign: 0,
-            strategy: Strategy::default(),
-            cases: 0,
-            digest: 0,
-            steps: 0,
-            deliveries: 0,
-            operations: (0, 0),
-            faults: BTreeMap::new(),
-            marks: BTreeMap::new(),
-            late: Vec::new(),
-            swept: None,
-            metrics: BTreeMap::new(),
-            unknown: 0,
-            reason: None,
-            findings: Vec::new(),
-            known: Vec::new(),
-            vacuous: Vec::new(),
-            broken: None,
-            interrupted: false,
-            elapsed: Duration::ZERO,
-            expected: Expected::Holds,
-        }
+/// Returns the report of a search that has run no case.
+pub fn empty_report(scenario: &str) -> Report {
+    Report {
+        scenario: scenario.to_owned(),
+        mutant: None,
+        campaign: 0,
+        strategy: Strategy::default(),
+        cases: 0,
+        digest: 0,
+        steps: 0,
+        deliveries: 0,
+        operations: (0, 0),
+        faults: BTreeMap::new(),
+        marks: BTreeMap::new(),
+        late: Vec::new(),
+        swept: None,
+        metrics: BTreeMap::new(),
+        unknown: 0,
+        reason: None,
+        findings: Vec::new(),
+        known: Vec::new(),
+        vacuous: Vec::new(),
+        broken: None,
+        interrupted: false,
+        elapsed: Duration::ZERO,
+        expected: Expected::Holds,
     }
 }

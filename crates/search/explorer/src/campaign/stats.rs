@@ -1,6 +1,7 @@
 //! Adds up the results of cases, in seed order.
 
 use super::budget::Budget;
+use super::budget::Exceptions as _;
 use super::rank::Rank;
 use super::results::{Broken, Finding, Report, Tally};
 use crate::case::erased::AnyCase;
@@ -46,7 +47,7 @@ pub(super) struct Stats {
     metrics: BTreeMap<Cow<'static, str>, Metric>,
     unknown: u64,
     reason: Option<String>,
-    findings: BTreeMap<String, Finding>,
+    pub(super) findings: BTreeMap<String, Finding>,
     uses: Uses,
     pub(super) swept: Option<Swept>,
     pub(super) broken: Option<Broken>,

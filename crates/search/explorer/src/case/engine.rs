@@ -1,9 +1,6 @@
 //! The interface to the engines that run a protocol outside this process: `madsim` and `real`. The
 //! default engine, `heap`, needs none.
 
-pub use crate::run::brief::{Brief, Scheduled};
-pub use crate::run::traced::{Exchange, Intent, Meaning, Traced};
-
 use super::erased::AnyCase;
 use super::protocol::Erased;
 use crate::run::outcome::{Outcome, Record};

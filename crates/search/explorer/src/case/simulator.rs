@@ -8,13 +8,14 @@ pub use super::erased::{AnyCase, AnyConfig, AnyOp, downcast_nodes, erase, erase_
 pub use super::protocol::{Erased, Protocol};
 pub use super::space::{CaseSpace, DrawOp, Format};
 pub use super::text::to_toml;
+pub use crate::run::brief::{Brief, Scheduled};
+pub use crate::run::traced::Traced;
 pub use crate::run::watch::{Purpose, Watch};
 
-use crate::run::brief::{Brief, Scheduled};
 use crate::run::focus::Focus;
 use crate::run::shape::Shape;
 use crate::run::term::Term;
-use crate::run::traced::Traced;
+use crate::run::trace::Trace;
 use checkers::Verdict;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -84,8 +85,8 @@ pub trait Simulator: Sync {
         None
     }
 
-    /// Returns the lines of a run's trace, if its events are not the effects of a `Node`.
-    fn narrate(&self, _run: &Traced, _case: &AnyCase) -> Option<Vec<String>> {
+    /// Returns a run's trace, if its events are not the effects of a `Node`.
+    fn narrate(&self, _run: &Traced, _case: &AnyCase) -> Option<Trace> {
         None
     }
 

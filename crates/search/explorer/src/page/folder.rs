@@ -5,11 +5,12 @@ use super::{Inside, Run};
 use crate::case::repro;
 use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replay;
-use checkers::Verdict;
+use checkers::message::Field;
+use checkers::{Verdict, field};
 use html_report::write;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use world::parts::{Tag, split_history};
+use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
 /// A failure's folder.
@@ -37,7 +38,6 @@ impl Folder {
         root: &Path,
     ) -> io::Result<Self> {
         let verdict = Verdict::Violated(exhibit.anomaly.clone());
-        let inside = &inside.clone().with_story(&exhibit.story);
         let run = Run::of_failure(exhibit, &verdict, inside, command);
         Self::write(&run, &exhibit.events, root.join(repro::id(&exhibit.repro)))
     }
@@ -47,21 +47,17 @@ impl Folder {
     /// # Errors
     /// If a file cannot be written.
     pub fn of_replay(replay: &Replay, file: &Path, command: &str, root: &Path) -> io::Result<Self> {
-        let run = Run {
-            title: file.display().to_string(),
-            verdict: &replay.outcome.verdict,
-            command: command.to_owned(),
-            facts: vec![("digest", repro::hex(replay.outcome.digest))],
-            names: &replay.names,
-            events: split_history(&replay.events).0,
-            inside: &Inside::default().with_story(&replay.story),
-        };
+        let inside = &Inside::default();
+        let run = Run::of_replay(replay, file.display().to_string(), command.to_owned(), inside);
         Self::write(&run, &replay.events, root.join(file.file_stem().unwrap_or_default()))
     }
 
     fn write(run: &Run<'_>, events: &[TraceEvent], path: PathBuf) -> io::Result<Self> {
         let kept = write_test_files(events, &path)?;
-        let history = split_history(events).1.and_then(|text| text.split_once('\n'));
+        let history = events.iter().rev().find_map(|event| match &event.tag {
+            Some(Tag::History { flags }) => Some((flags, &event.text)),
+            _ => None,
+        });
         match history {
             Some((_, lines)) => write(&path.join("history.jsonl"), lines)?,
             None => write(&path.join("history.txt"), &operations(run))?,
@@ -89,34 +85,34 @@ impl Folder {
 
     /// Returns the lines of a report that name its files. `shown` is its path for the user, and
     /// `program` starts the command line.
-    pub fn describe(&self, shown: &str, program: &str) -> Vec<String> {
+    pub fn describe(&self, shown: &str, program: &str) -> Vec<Field> {
         let history = shell_words::quote(&format!("{shown}/history.jsonl")).into_owned();
         let check =
-            self.flags.iter().map(|flags| format!("  history  {program} check {history} {flags}"));
-        let mut files = format!("  files    {shown}: the history, and each machine's log");
+            self.flags.iter().map(|flags| field!("history", "{program} check {history} {flags}"));
+        let mut files = field!("files", "{shown}: the history, and each machine's log");
         if !self.kept.is_empty() {
             let named = self.kept.iter().take(MAX_NAMED_FILES).map(|path| path.to_string_lossy());
             let more = if self.kept.len() > MAX_NAMED_FILES { ", …" } else { "" };
-            files += &format!(" · the test's {}{more}", Vec::from_iter(named).join(", "));
+            files.text += &format!(" · the test's {}{more}", Vec::from_iter(named).join(", "));
         }
-        check.chain([files, format!("  view     {shown}/page.html")]).collect()
+        check.chain([files, field!("view", "{shown}/page.html")]).collect()
     }
 }
 
 /// Writes the files that are attached to a run into its folder, and returns their paths there.
 fn write_test_files(events: &[TraceEvent], folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut kept = Vec::new();
-    for event in events.iter().filter(|event| event.tag() == Some(Tag::File)) {
-        let Some((name, text)) = event.text.split_once('\n') else { continue };
+    for event in events {
+        let Some(Tag::File(name)) = &event.tag else { continue };
         let parts = Path::new(name).components();
         let mut path =
             PathBuf::from_iter(parts.filter(|part| matches!(part, Component::Normal(_))));
 
         // The folder's own files have these names.
-        if ["history.txt", "messages.txt", "page.html", "tester.log"].contains(&name) {
+        if ["history.txt", "messages.txt", "page.html", "tester.log"].contains(&name.as_str()) {
             path = format!("test-{name}").into();
         }
-        write(&folder.join(&path), text)?;
+        write(&folder.join(&path), &event.text)?;
         kept.push(path);
     }
     Ok(kept)

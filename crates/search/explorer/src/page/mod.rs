@@ -3,22 +3,21 @@
 mod cut;
 pub mod folder;
 mod sources;
-mod story_links;
 mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
-use crate::report::counterexample::Counterexample;
+use crate::report::counterexample::{Counterexample, seed_flags};
+use crate::report::replayed::Replay;
 use crate::report::story;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
-use checkers::Verdict;
+use checkers::{Details, Verdict};
 use cut::Cut;
 use html_report::write;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use witness::Proof;
-use world::parts::{Tag, split_history};
+use world::parts::{Tag, without_attachments};
 use world::{EventKind, TraceEvent};
 
 /// A run to show as a page.
@@ -35,16 +34,19 @@ pub struct Run<'a> {
     pub names: &'a [String],
     /// Every event.
     pub events: &'a [TraceEvent],
+    /// The lines of the trace, with which the page opens.
+    pub story: &'a [String],
+    /// The event of each of those lines. Notes at the end have no entry.
+    pub links: &'a [Option<usize>],
     /// The explanation of the failure, and the nodes' states and logs.
     pub inside: &'a Inside,
 }
 
-/// Details beyond the trace: the story, the failure's explanation, and the nodes' states and logs.
+/// Details beyond the trace: the failure's explanation, and the nodes' states and logs.
 #[derive(Clone, Debug, Default)]
 pub struct Inside {
     why: Option<Why>,
     states: Vec<Seen>,
-    story: Vec<String>,
 }
 
 impl Inside {
@@ -57,19 +59,12 @@ impl Inside {
         Self {
             why: scenario.why(path, text).ok().flatten(),
             states: scenario.look(path, text).unwrap_or_default(),
-            story: Vec::new(),
         }
     }
 
     /// Returns the details of a case that has an explanation, but no states.
     pub fn explained(why: Option<Why>) -> Self {
         Self { why, ..Self::default() }
-    }
-
-    /// Adds the lines of the run's story, with which the page then opens.
-    #[must_use]
-    pub fn with_story(self, story: &[String]) -> Self {
-        Self { story: story.to_vec(), ..self }
     }
 
     /// Returns the explanation of the failure.
@@ -86,14 +81,14 @@ impl Run<'_> {
             Verdict::Unknown(why) => ("unknown", why.clone()),
             Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
         };
-        let proof = self.verdict.anomaly().and_then(Proof::parse);
-        let invocations = proof.as_ref().map(|proof| proof.invocations(self.events, self.names));
+        let details = self.verdict.anomaly().and_then(Details::of);
+        let invocations = details.map(|details| witness::invocations(details, self.events));
         let invocations = invocations.unwrap_or_default();
         let places = self.places().into_iter().chain(invocations.iter().flatten().copied());
 
-        let links = story_links::find(&self.inside.story, self.events, self.names);
-        let cut = Cut::new(self.events.len(), places, &links);
-        let lines = self.inside.story.iter().zip(links).map(
+        let cut = Cut::new(self.events.len(), places, self.links);
+        let links = self.links.iter().copied().chain(std::iter::repeat(None));
+        let lines = self.story.iter().zip(links).map(
             |(text, link)| json!({ "text": text, "event": link.map(|index| cut.place(index)) }),
         );
 
@@ -119,7 +114,7 @@ impl Run<'_> {
             "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
             "why": self.inside.why.as_ref().map(|of| why(of, self.events, &cut)),
-            "evidence": proof.map(|proof| proof.to_json(&invocations, &cut)),
+            "evidence": details.and_then(|details| witness::to_json(details, &invocations, &cut)),
         })
     }
 
@@ -151,7 +146,7 @@ fn event(event: &TraceEvent) -> Value {
         event.incarnation,
         event.kind_name(),
         event.peer.map_or(-1, |peer| i32::from(peer.0)),
-        if event.tag().is_some() { 0 } else { event.nth },
+        event.nth,
         event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
         event.text,
         source(event).unwrap_or_default(),
@@ -162,7 +157,7 @@ fn event(event: &TraceEvent) -> Value {
 
 /// Returns the page's `Damage` of an event.
 fn damage(event: &TraceEvent) -> Option<Value> {
-    match event.tag()? {
+    match event.tag.as_ref()? {
         Tag::Prevented => Some(json!({ "prevented": true })),
         Tag::LostRecords(count) => Some(json!({ "lostRecords": count })),
         Tag::Unsynced { kept, path } => {
@@ -170,19 +165,7 @@ fn damage(event: &TraceEvent) -> Option<Value> {
             let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
             Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))
         }
-        Tag::Log
-        | Tag::Panic
-        | Tag::Program
-        | Tag::Reread { .. }
-        | Tag::Cited
-        | Tag::Hold
-        | Tag::Stall
-        | Tag::Preemption
-        | Tag::Claim
-        | Tag::File
-        | Tag::History
-        | Tag::Transaction
-        | Tag::Backlog(_) => None,
+        _ => None,
     }
 }
 
@@ -229,7 +212,7 @@ fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a 
 
 /// Returns the page's `seed` fact: the seed and the flags that find a repro's failure again.
 pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
-    Some(("seed", shell_words::join(repro::origin(repro)?.get(1..)?)))
+    Some(("seed", shell_words::join(seed_flags(repro)?.get(1..)?)))
 }
 
 /// Writes a failure's page into a folder, and returns its path. `command` replays the failure.
@@ -244,12 +227,31 @@ pub fn save(
 ) -> std::io::Result<PathBuf> {
     let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
     let verdict = Verdict::Violated(exhibit.anomaly.clone());
-    let inside = &inside.clone().with_story(&exhibit.story);
     write(&path, &Run::of_failure(exhibit, &verdict, inside, command).html())?;
     Ok(path)
 }
 
 impl<'a> Run<'a> {
+    /// Creates the page of a replay, whose only fact is its digest.
+    pub fn of_replay(
+        replay: &'a Replay,
+        title: String,
+        command: String,
+        inside: &'a Inside,
+    ) -> Self {
+        Self {
+            title,
+            verdict: &replay.outcome.verdict,
+            command,
+            facts: vec![("digest", repro::hex(replay.outcome.digest))],
+            names: &replay.names,
+            story: &replay.story,
+            links: &replay.links,
+            events: without_attachments(&replay.events),
+            inside,
+        }
+    }
+
     fn of_failure(
         exhibit: &'a Counterexample,
         verdict: &'a Verdict,
@@ -266,7 +268,9 @@ impl<'a> Run<'a> {
                 .chain([("digest", repro::hex(exhibit.small_digest))])
                 .collect(),
             names: &exhibit.names,
-            events: split_history(&exhibit.events).0,
+            story: &exhibit.story,
+            links: &exhibit.links,
+            events: without_attachments(&exhibit.events),
             inside,
         }
     }

@@ -5,9 +5,8 @@
 
 use crate::determinism::Leaky;
 use checkers::Verdict;
-use explorer::engine::Traced;
 use explorer::simulator::{
-    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Watch, to_toml,
+    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Traced, Watch, to_toml,
 };
 use explorer::{Budget, Outcome, Progress};
 use std::num::NonZero;

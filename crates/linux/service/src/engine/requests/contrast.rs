@@ -10,9 +10,9 @@
 
 use crate::engine::controls::control_request;
 use crate::engine::processes::{Processes, ask};
+use crate::narration::Exchange;
 use crate::protocol::{Detail, Ran};
 use crate::scenario::ServiceCase;
-use explorer::engine::Exchange;
 use history::requests::{Entry, Serial};
 use std::collections::BTreeMap;
 use world::parts::nanos;

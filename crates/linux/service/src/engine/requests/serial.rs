@@ -15,7 +15,7 @@ use crate::execution::mask_credentials;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request};
 use crate::scenario::sweep::{self, Insight};
 use crate::scenario::{Service, ServiceCase, scenes};
-use checkers::difference::with_earlier;
+use checkers::difference::add_earlier;
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::campaign::Rank;
@@ -119,7 +119,7 @@ impl<'a> CaseRuns<'a> {
         }
 
         let mut anomaly = later.anomaly.clone();
-        anomaly.message = with_earlier(&anomaly.message, &first.message);
+        add_earlier(&mut anomaly, first);
         ran.outcome.verdict = Verdict::Violated(anomaly);
         ran.horizon = Some(nanos(later.decided_at));
         Some(ran)

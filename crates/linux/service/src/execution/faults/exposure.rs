@@ -11,13 +11,13 @@
 use crate::evidence::Fact;
 use crate::evidence::recovery::{Asked, RequiredCall};
 use crate::execution::state::State;
+use crate::narration::Meaning;
 use crate::scenario::anchors::Anchor;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::outlasts_caller;
 use crate::scenario::roles;
 use checkers::Verdict;
 use explorer::Data;
-use explorer::engine::Meaning;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;

@@ -104,7 +104,7 @@ pub(in crate::execution) fn check(test: &Test, findings: &mut Findings, verdict:
                      failure was `{anomaly}`)"
                 ));
             } else {
-                anomaly.message += &format!("\n  note     {why}");
+                anomaly.message += &checkers::field!("note", "{why}").below();
             }
         }
         findings.add(Fact::Static { path, role });

@@ -16,7 +16,7 @@ use crate::execution::story::transactions::join_transactions;
 use crate::protocol::{Detail, Ran};
 use crate::scenario::anchors::Insight;
 use crate::scenario::{roles, sweep, vary};
-use explorer::engine::Scheduled;
+use explorer::simulator::Scheduled;
 use explorer::{Outcome, Record};
 use std::path::Path;
 

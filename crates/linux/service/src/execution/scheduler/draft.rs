@@ -12,7 +12,7 @@ use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, tours};
 use crate::test::Test;
 use explorer::Data;
-use explorer::engine::{Brief, Scheduled};
+use explorer::simulator::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
 use std::time::Duration;
 use world::{Call, Fault, Faults};

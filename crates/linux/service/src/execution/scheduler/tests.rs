@@ -15,7 +15,7 @@ use crate::scenario::ServiceCase;
 use crate::scenario::event::EventData;
 use crate::scenario::starts::tests::{case, fault, ms};
 use crate::test::{Programs, Test, WorkloadKind};
-use explorer::engine::Brief;
+use explorer::simulator::Brief;
 use node::{NodeId, Rng};
 use std::collections::BTreeSet;
 use world::parts::Syscall;

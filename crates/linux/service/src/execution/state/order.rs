@@ -10,7 +10,7 @@ use crate::job::Job;
 use crate::protocol::{Attempt, Patience, Snapshots};
 use crate::scenario::scenes;
 use explorer::Data;
-use explorer::engine::Brief;
+use explorer::simulator::Brief;
 use history::requests::Serial;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -5,9 +5,9 @@
 //! Formatting the messages is most of the cost, so a Rust test does that after the run, and only if
 //! the run is shown.
 
+use crate::narration::Meaning;
 use crate::scenario::event::EventData;
 use checkers::Verdict;
-use explorer::engine::Meaning;
 use kernel::{Excerpt, Excerpts, Message, Record, Unsynced, control, long_list};
 use node::NodeId;
 use std::collections::BTreeMap;

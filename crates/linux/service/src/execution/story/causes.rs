@@ -10,8 +10,8 @@
 //! of the clients do not. All times are in nanoseconds.
 
 use crate::execution::state::trace::{RunEvent, Transfer};
+use crate::narration::Meaning;
 use crate::scenario::event::EventData;
-use explorer::engine::Meaning;
 use explorer::story::time;
 use kernel::Message;
 use node::NodeId;

@@ -17,7 +17,7 @@ mod value;
 use super::messages::set_text;
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::trace::{Carrier, Trace};
-use explorer::engine::Meaning;
+use crate::narration::Meaning;
 use std::collections::{BTreeMap, BTreeSet};
 use value::{Field, Json};
 

@@ -12,7 +12,8 @@
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::{Trace, Transfer};
-use explorer::engine::{Exchange, Intent, Meaning};
+use crate::narration::{Exchange, Meaning};
+use history::Intent;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use wire::{Decoder, HTTP2_PREFACE, Language, Message, opaque};

@@ -8,10 +8,10 @@
 use crate::evidence::Fact;
 use crate::execution::state::State;
 use crate::execution::state::trace::{Carrier, Transfer};
+use crate::narration::Meaning;
 use crate::scenario::event::EventData;
 use crate::scenario::faults;
 use checkers::Verdict;
-use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record};
 use node::NodeId;
 use std::hash::Hash;
@@ -194,9 +194,9 @@ impl State {
             }
             Activity::Preempt => self.trace.preempted.push(index),
             Activity::Error => self.findings.add(Fact::IoError),
-            Activity::Stall => event.set_tag(Tag::Stall),
+            Activity::Stall => event.tag = Some(Tag::Stall),
             Activity::Output => {
-                event.set_tag(Tag::Log);
+                event.tag = Some(Tag::Log);
                 if self.waiters.awaits_output {
                     self.notify();
                 }

@@ -8,7 +8,8 @@
 //! A request is *decoded* if its protocol is known, as SQL and HTTP are, and *opaque* otherwise.
 
 use super::{Chooser, Reason, is_operation};
-use explorer::engine::{Intent, Meaning};
+use crate::narration::Meaning;
+use history::Intent;
 use std::ops::Range;
 use world::EventKind;
 use world::parts::Tag;
@@ -25,7 +26,7 @@ impl Chooser<'_> {
     pub(super) fn add_cited(&mut self) {
         for invoke in self.invokes() {
             let is_related = self.means(invoke, Meaning::Related);
-            if !is_related && self.event(invoke).tag() != Some(Tag::Cited) {
+            if !is_related && self.event(invoke).tag != Some(Tag::Cited) {
                 continue;
             }
 

@@ -12,8 +12,8 @@
 
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::narration::exchanges::Placed;
-use explorer::engine::Intent;
 use explorer::story::parts::{FxHashMap, FxHashSet};
+use history::Intent;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
@@ -214,7 +214,7 @@ impl<'a> Chooser<'a> {
         let mut causes = invokes.to_vec();
         causes.retain(|line| !is_final(self.event(*line), names));
 
-        let is_cited = |line: &usize| self.event(*line).tag() == Some(Tag::Cited);
+        let is_cited = |line: &usize| self.event(*line).tag == Some(Tag::Cited);
         if causes.len() > FEW_OPERATIONS && causes.iter().any(is_cited) {
             causes.retain(is_cited);
         }

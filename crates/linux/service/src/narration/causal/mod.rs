@@ -30,7 +30,8 @@ mod rows;
 
 use super::exchanges::{self, Placed};
 use super::without_digits;
-use explorer::engine::{Meaning, Traced};
+use super::{Annotations, Meaning};
+use explorer::Record;
 use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, Row};
 use std::collections::BTreeMap;
 use world::parts::Tag;
@@ -113,12 +114,13 @@ struct Chooser<'a> {
 /// Returns the chosen lines, including log lines, after a summary of the hidden ones.
 pub(super) fn choose(
     lines: Vec<Line>,
-    run: &Traced,
+    record: &Record,
+    run: &Annotations,
     faults: &[Fault],
     names: &[String],
 ) -> Vec<Row> {
-    let requests = exchanges::place(&run.exchanges, &run.record.events, names);
-    let mut chooser = Chooser::new(lines, &requests, run);
+    let requests = exchanges::place(&run.exchanges, &record.events, names);
+    let mut chooser = Chooser::new(lines, &requests, record, run);
 
     chooser.group_repetitions();
     chooser.assign_first_reasons();
@@ -142,7 +144,7 @@ fn is_message(event: &TraceEvent) -> bool {
 /// Returns whether an event changes a file. Creating, renaming or removing one is a plain mark.
 fn is_disk(event: &TraceEvent) -> bool {
     let is_plain_mark =
-        event.what == EventKind::Mark && event.peer.is_none() && event.tag().is_none();
+        event.what == EventKind::Mark && event.peer.is_none() && event.tag.is_none();
     let is_on_server = event.incarnation > 0;
     matches!(event.what, EventKind::Persist | EventKind::Force) || is_plain_mark && is_on_server
 }
@@ -154,8 +156,13 @@ fn is_operation(event: &TraceEvent) -> bool {
 
 impl<'a> Chooser<'a> {
     /// Merges the events' `lines`, the log lines and the decoded `requests`, in the run's order.
-    fn new(mut lines: Vec<Line>, requests: &'a [Placed<'a>], run: &'a Traced) -> Self {
-        let events = &run.record.events[..];
+    fn new(
+        mut lines: Vec<Line>,
+        requests: &'a [Placed<'a>],
+        record: &'a Record,
+        run: &'a Annotations,
+    ) -> Self {
+        let events = &record.events[..];
         lines.extend(logs::lines(events));
 
         let statements = requests.iter().filter(|request| !request.exchange.is_http);
@@ -220,7 +227,7 @@ impl<'a> Chooser<'a> {
 
             let is_unique = is_operation(event)
                 || event.what == EventKind::Fault
-                || event.tag() == Some(Tag::Transaction)
+                || event.tag == Some(Tag::Transaction)
                 || self.means(index, Meaning::Resent)
                 || self.placed[index].is_some();
             if is_unique {
@@ -255,7 +262,7 @@ impl<'a> Chooser<'a> {
                 && event.incarnation == 0
                 && requested.insert(event.origin);
 
-            let reason = match (event.what, event.tag()) {
+            let reason = match (event.what, &event.tag) {
                 _ if line.rank == Rank::Decisive => Reason::Decisive,
                 _ if is_operation(event) => Reason::Operation,
                 // `logs` and `losses` choose among these.

@@ -12,7 +12,7 @@
 use super::decoded::Interest;
 use super::{Chooser, Reason};
 use crate::narration::exchanges::Placed;
-use explorer::engine::Intent;
+use history::Intent;
 use std::collections::BTreeMap;
 use world::EventKind;
 

@@ -9,7 +9,7 @@ use super::{Anchor, Timeline};
 use crate::scenario::config::Preemption;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, anchors, faults};
-use explorer::engine::Traced;
+use explorer::simulator::Traced;
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use world::{Edge, Origin, Place};

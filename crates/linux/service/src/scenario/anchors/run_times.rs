@@ -8,7 +8,7 @@ use crate::scenario::config::{LostWrite, Preemption};
 use crate::scenario::event::{EventData, RunData};
 use crate::scenario::races::Survey;
 use crate::scenario::{ServiceCase, names, role};
-use explorer::engine::Traced;
+use explorer::simulator::Traced;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

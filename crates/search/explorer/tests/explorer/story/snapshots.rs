@@ -5,9 +5,8 @@
 use super::case;
 use super::pair::{Pair, Pairs};
 use checkers::{Anomaly, Verdict};
-use explorer::engine::Traced;
 use explorer::simulator::{
-    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Watch, to_toml,
+    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Traced, Watch, to_toml,
 };
 use explorer::subject::SavedCase;
 use explorer::{Counterexample, Effort, Outcome, Repro, Run, Shape};
