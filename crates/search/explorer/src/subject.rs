@@ -11,7 +11,9 @@ pub use crate::triage::removals::{FailingRun, Removal, Variant, Wording};
 pub use crate::triage::replay::MAX_NEIGHBORS;
 
 use crate::any::{AnyScenario, CaseSource, Counterexample, Replay, ReplayOptions, Rerun};
-use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
+use crate::campaign::{
+    Broken, Budget, Finding, Progress, Report, SeedToken, Shard, explore_shard, merge,
+};
 use crate::case::repro::{ReproError, parse_any};
 use crate::case::runner::Runner;
 use crate::case::text::for_engine;
@@ -367,14 +369,14 @@ impl Subject for OnEngine<'_> {
         shard: Shard,
         progress: &Progress,
     ) -> Result<(Report, String), String> {
-        let (share, report) = crate::explore_shard(self.scenario, budget, shard, progress);
+        let (share, report) = explore_shard(self.scenario, budget, shard, progress);
         Ok((report, serde_json::to_string(&share).map_err(|error| error.to_string())?))
     }
 
     fn merge(&self, budget: &Budget, shards: &[String]) -> Result<Report, String> {
         let shares = shards.iter().map(|text| serde_json::from_str(text));
         let shares = shares.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
-        crate::merge(self.scenario, budget, &shares).map_err(|_| "a shard is missing".to_owned())
+        merge(self.scenario, budget, &shares).map_err(|_| "a shard is missing".to_owned())
     }
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {

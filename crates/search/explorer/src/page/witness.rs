@@ -44,13 +44,18 @@ fn a_transaction_links_to_its_clients_invocation() {
     use history::{Actor, Event, History, What};
     use node::NodeId;
 
-    // Each transaction misses the other's append.
-    let skew = |op, actor, [read, written]: [u8; 2]| {
-        let ops = vec![ListOp::Read(read, Some(Vec::new())), ListOp::Append(written, 1)];
+    // Each of the first two transactions misses the other's append. The third reads both.
+    let read = |key: u8, list: &[u8]| ListOp::Read(key, Some(list.to_vec()));
+    let transaction = |op: u32, actor, ops: Vec<_>| {
         let event = |what| Event { at: 0, op, actor, process: op as _, call: 7, what };
         [What::Invoke(ops.clone()), What::Ok(ops)].map(event)
     };
-    let events = [skew(0, Actor::Client(1), [0, 1]), skew(1, Actor::Role(0), [1, 0])].concat();
+    let events = [
+        transaction(0, Actor::Client(0), vec![read(0, &[]), ListOp::Append(1, 1)]),
+        transaction(1, Actor::Role(0), vec![read(1, &[]), ListOp::Append(0, 2)]),
+        transaction(2, Actor::Client(2), vec![read(0, &[2]), read(1, &[1])]),
+    ]
+    .concat();
     let verdict = list_append(&History { events }).check("serializable".parse().expect("a level"));
     let details = verdict.anomaly().and_then(Details::of).expect("a witness");
 
@@ -61,7 +66,7 @@ fn a_transaction_links_to_its_clients_invocation() {
     let invoke = EventKind::Invoke;
     let events = [(1, 6, invoke), (1, 7, EventKind::Timer), (1, 7, invoke), (0, 7, invoke)];
     let found = invocations(details, &events.map(event));
-    assert_eq!(found, [Some(2), None]);
+    assert!(found == [Some(2), None] || found == [None, Some(2)], "{found:?}");
 
     let page = to_json(details, &found, &Cut::new(4, [], &[])).expect("a witness");
     assert_eq!(page["found"][0]["name"], "G2-item");

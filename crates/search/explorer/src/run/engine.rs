@@ -155,7 +155,7 @@ pub trait Engine: Debug + Send + Sync {
         _run: &Traced,
         _faults: &[Fault],
         _names: &[String],
-    ) -> Option<crate::story::Trace> {
+    ) -> Option<super::trace::Trace> {
         None
     }
 

@@ -18,5 +18,6 @@ pub mod scenario;
 pub(crate) mod shape;
 pub mod signature;
 pub(crate) mod term;
+pub(crate) mod trace;
 pub(crate) mod traced;
 pub(crate) mod watch;

@@ -3,8 +3,9 @@
 //! A [`Row`] is a line or a summary of hidden lines. Widths count characters.
 
 use super::legend::mentions;
-use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH, Trace};
+use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
 use super::words::{clip, servers, time};
+use crate::run::trace::Trace;
 use history::sort::SortIndirectly as _;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};

@@ -43,7 +43,7 @@ use layout::{Layout, MAX_LOGS, log_events};
 use model::LINE_WIDTH;
 use world::Fault;
 
-pub use model::Trace;
+pub use crate::run::trace::Trace;
 pub use terse::terse;
 pub use words::{plural, servers, size, system_title, time, title};
 
