@@ -104,7 +104,9 @@ async fn write(id: u32, stored: Stored, bug: Bug) -> Result<u32, Failure> {
                 break;
             }
 
-            assert_eq!(stream.read(&mut [0]).await.ok(), Some(0), "the connection must end");
+            let mut reason = String::new();
+            stream.read_to_string(&mut reason).await.expect("the connection ends");
+            assert!(!reason.is_empty(), "{status} has no body");
             sleep(Duration::from_millis(500 << attempt)).await;
             if ["429", "500"].contains(&&*status) || bug == Bug::TrustsGatewayErrors {
                 assert_eq!(count(), before, "{status} after the effect");

@@ -12,8 +12,9 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
+use tribunal::prelude::Verdict;
 use tribunal::service::{Machine, MemberChange, Request};
-use tribunal::{Client, Trial, Verdict};
+use tribunal::{Client, Trial};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {
@@ -242,27 +243,24 @@ async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
     assert_eq!(script.call(&machines[1], Ask(3)).await, Ok(vec![3]));
 }
 
-/// Loses the first of three stores and restarts the second, before the clients ask them all.
+/// Loses the first of three stores, before the clients ask them all.
 async fn loses_a_store(trial: Trial, bug: Bug) -> Verdict {
-    let machines = start(&trial, 3, bug);
-    for machine in &machines {
-        machine.wait_for_port(7000).await;
-        request(machine.address(), 1).await.expect("an answer");
+    let first = &start(&trial, 3, bug)[0];
+    first.wait_for_port(7000).await;
+    if request(first.address(), 1).await.is_ok() {
+        first.damage_file("ids");
     }
-    machines[0].damage_file("ids");
-    machines[1].restart();
-    machines[1].wait_for_port(7000).await;
 
-    let ask = async |client: Client, _: Ask| Ok(request(client.server, READ).await?);
+    let ask = async |client: Client, _: Ask| Ok(request(client.server, 1).await?);
     trial.clients(1, asks, ask).await;
     Verdict::Holds
 }
 
-reports!(a_lost_store_excuses_no_other, {faults: "none", seeds: 4}, {},
+reports!(a_lost_store_excuses_no_other, {faults: "crash", seeds: 24}, {},
     async |trial| loses_a_store(trial, Bug::HangsAfterRestart).await,
-    ["progress / no recovery", "no answer from db-2"]);
+    ["progress / no recovery", "has worked before", "no answer from db-"]);
 
-reports!(a_lost_store_need_not_answer, {faults: "none", seeds: 4}, {},
+reports!(a_lost_store_need_not_answer, {faults: "crash", seeds: 24}, {},
     async |trial| loses_a_store(trial, Bug::None).await,
     ["HOLDS"]);
 

@@ -78,6 +78,10 @@ impl SharedRun {
             self.state().clients.answers.confirmed.clear();
             self.check_answers(BRIEF).await;
             self.repeat_kinds().await;
+
+            // The body itself may lose a server. Its failures must not excuse another's.
+            let State { clients, topology, .. } = &mut *self.state();
+            clients.answers.found.failures.retain(|failure| !topology.is_gone(failure.server));
         } else {
             let suspicions = self.find_suspicions(is_patient).await;
             self.state().clients.answers.found.suspicions = suspicions;
