@@ -25,7 +25,7 @@ fn the_words_of_an_error_do_not_matter() {
     project.expect("test", 1, &["progress / no recovery / read", "\"refused\": true"]);
     fs::remove_dir_all(project.path("tests")).expect("a saved case");
     project.edit("client.sh", "aborted\"", "aborted\",\"refused\":true");
-    project.expect("test", 2, &["no later result was checked"]);
+    project.expect("test", 2, &["\"read\" is only refused after the faults"]);
 }
 
 #[test]
