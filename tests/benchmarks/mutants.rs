@@ -4,9 +4,9 @@
 //! The columns are:
 //!
 //! - `1 in`: cases per failure.
-//! - `found`: campaigns in which the expected check detected the bug first, plus those in which a
+//! - `found`: searches in which the expected check detected the bug first, plus those in which a
 //!   check under the patch's `also` did. Classes E and M need 29 of 30, and H needs 1 of 3.
-//! - `by`: each campaign's first signature, in brackets if the patch does not list it.
+//! - `by`: each search's first signature, in brackets if the patch does not list it.
 //! - `alone`: the only checker that detects the bug, if there is just one.
 //! - `repro`: operations and faults in the shrunk case.
 //! - `faults`: that case's crashes, duplicates and timeouts, beside those of the patch's schedule,
@@ -72,11 +72,13 @@ fn measured(registry: &[Box<dyn AnyScenario>], bug: &Bug) -> Measured {
     let power = measure(scenario, bug, campaigns);
     let small = power.finding.as_ref().and_then(|found| {
         let source = CaseSource::Finding(found, found.seed.into());
-        let exhibit = scenario.exhibit(source, &narrow(bug), Some(&Effort::default())).ok()??;
-        let replay =
-            scenario.replay(Path::new(bug.id), &exhibit.repro, ReplayOptions::default()).ok()?;
-        let (calls, faults) = exhibit.after;
-        let counted = oracle::faults(bug.protocol, &exhibit.repro, &replay.events);
+        let counterexample =
+            scenario.counterexample(source, &narrow(bug), Some(&Effort::default())).ok()??;
+        let replay = scenario
+            .replay(Path::new(bug.id), &counterexample.repro, ReplayOptions::default())
+            .ok()?;
+        let (calls, faults) = counterexample.after;
+        let counted = oracle::faults(bug.protocol, &counterexample.repro, &replay.events);
         Some(Small { calls, faults, counted })
     });
     let found = !matches!(bug.class, Class::V | Class::Control) && power.hits > 0;

@@ -1,4 +1,4 @@
-//! How well campaigns find the planted bugs.
+//! How well searches find the planted bugs.
 
 use explorer::{
     AnyScenario, Budget, CaseOptions, Finding, Progress, Strategy, Verdict, campaign_of,
@@ -7,10 +7,10 @@ use mutants::{Bug, Class};
 use std::collections::{BTreeMap, BTreeSet};
 use world::Mutant;
 
-/// What some campaigns came to against one bug.
+/// What some searches came to against one bug.
 #[derive(Clone, Debug, Default)]
 pub struct Power {
-    /// Campaigns.
+    /// Searches.
     pub campaigns: u32,
     /// Those that found it first by one of those who must.
     pub found: u32,
@@ -29,12 +29,12 @@ pub struct Power {
 }
 
 impl Power {
-    /// One case in so many hits the bug, as far as the campaigns tell.
+    /// One case in so many hits the bug, as far as the searches tell.
     pub fn one_in(&self) -> Option<u64> {
         (self.hits > 0).then(|| (self.cases / u64::from(self.hits)).max(1))
     }
 
-    /// Whether the result meets the bug's class: 29 campaigns of 30 for E and M, and one of three
+    /// Whether the result meets the bug's class: 29 searches of 30 for E and M, and one of three
     /// for H. A bug of class V has a saved case instead.
     pub fn suffices(&self, class: Class) -> bool {
         let named = self.found + self.also;
@@ -62,12 +62,12 @@ pub fn is_of(named: &[&str], signature: &str) -> bool {
     named.iter().any(|one| signature.starts_with(one))
 }
 
-/// What plants the bug into a campaign's cases.
+/// What plants the bug into a search's cases.
 pub fn narrow(bug: &Bug) -> CaseOptions {
     CaseOptions { mutant: Some(Mutant::Own(bug.id.to_owned())), ..CaseOptions::default() }
 }
 
-/// Runs so many campaigns, each with seeds of its own, within the budget of the bug's class.
+/// Runs so many searches, each with seeds of its own, within the budget of the bug's class.
 pub fn measure(scenario: &dyn AnyScenario, bug: &Bug, campaigns: u32) -> Power {
     let mut power = Power { campaigns, ..Power::default() };
     for nth in 0..campaigns {
@@ -98,7 +98,7 @@ pub fn measure(scenario: &dyn AnyScenario, bug: &Bug, campaigns: u32) -> Power {
     power
 }
 
-/// Returns the checker without which a campaign of this many cases misses the bug.
+/// Returns the checker without which a search of this many cases misses the bug.
 pub fn alone(scenario: &dyn AnyScenario, bug: &Bug, power: &Power, cases: u64) -> Option<String> {
     let checker = |signature: &String| Some(signature.split_once(" / ")?.0.to_owned());
     let checkers: BTreeSet<String> = power.by.keys().filter_map(checker).collect();
@@ -113,7 +113,7 @@ pub fn alone(scenario: &dyn AnyScenario, bug: &Bug, power: &Power, cases: u64) -
     })
 }
 
-/// The scenario whose campaigns must find the bug.
+/// The scenario whose searches must find the bug.
 ///
 /// # Panics
 /// If the registry has none of that name.

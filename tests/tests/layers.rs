@@ -120,7 +120,7 @@ fn service_is_layered() {
 #[test]
 fn the_execution_of_a_service_is_layered() {
     let base = ["images", "secrets", "state", "findings"];
-    let jobs = ["machines", "calls", "scheduler", "faults", "planning", "story"];
+    let jobs = ["machines", "calls", "scheduler", "faults", "planning", "trace"];
     let entrances = ["driver", "final_checks", "solo", "run", "first_run"];
     assert_layered("linux/service::execution", &[&base[..], &jobs, &entrances].concat(), &[]);
 }
@@ -160,10 +160,21 @@ fn world_is_layered() {
 #[test]
 fn explorer_is_layered() {
     let layers = [
-        "run", "case", "generate", "search", "shrink", "campaign", "report", "triage", "any",
-        "page", "subject", "engines", "erasure",
+        "run",
+        "case",
+        "generate",
+        "strategies",
+        "shrink",
+        "search",
+        "report",
+        "triage",
+        "any",
+        "page",
+        "subject",
+        "engines",
+        "erasure",
     ];
-    let forced = [("case/protocol.rs", "engines"), ("generate/mod.rs", "search")];
+    let forced = [("case/protocol.rs", "engines"), ("generate/mod.rs", "strategies")];
     assert_layered("search/explorer", &layers, &forced);
 }
 

@@ -1,5 +1,5 @@
 //! The expected checkers and strategies find each planted bug, and harmless changes stay green.
-//! `crates/catalog/mutants/results.tsv` has the results of full campaigns.
+//! `crates/catalog/mutants/results.tsv` has the results of full searches.
 
 use explorer::{AnyScenario, Budget, Progress, Strategy};
 use mutants::{ALL, Bug, Class};
@@ -75,7 +75,7 @@ fn every_bug_can_be_named_under_its_scenario() {
     }
 }
 
-/// Bugs that are too rare for a campaign need a saved case, which `repros.rs` runs.
+/// Bugs that are too rare for a search need a saved case, which `repros.rs` runs.
 #[test]
 fn the_rarest_bugs_have_a_saved_case() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("repros/mutants");
@@ -103,7 +103,7 @@ fn the_default_search_finds_what_random_cases_do_not() {
     }
 }
 
-/// Random cases also find these bugs, and sooner in some campaigns.
+/// Random cases also find these bugs, and sooner in some searches.
 #[test]
 fn the_default_search_finds_what_random_cases_find() {
     let registry = registry::all();

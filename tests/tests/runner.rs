@@ -11,13 +11,13 @@ const HOLDS: &str = include_str!("../../crates/cli/tests/golden.toml");
 /// Returns a repro with status `open`, from a naive protocol.
 fn open() -> String {
     let registry = registry::all();
-    let exhibit = registry.iter().find(|s| s.name().starts_with("naive::register"));
-    let exhibit = exhibit.expect("it is in the registry");
+    let counterexample = registry.iter().find(|s| s.name().starts_with("naive::register"));
+    let counterexample = counterexample.expect("it is in the registry");
     let budget = Budget { first: true, ..Budget::seeds(20_000) };
-    let report = exhibit.explore(&budget, &Progress::default());
+    let report = counterexample.explore(&budget, &Progress::default());
     let seed = report.findings.first().expect("a violation").seed;
-    exhibit
-        .exhibit(CaseSource::Seed(seed), &CaseOptions::default(), None)
+    counterexample
+        .counterexample(CaseSource::Seed(seed), &CaseOptions::default(), None)
         .expect("it repeats")
         .expect("it fails again")
         .repro

@@ -14,7 +14,7 @@ fn a_test_finds_rare_bugs_with_scheduled_cases_and_their_seeds_repeat_them() {
         let finding = report.findings.first().unwrap_or_else(|| panic!("{}", report.scenario));
         assert!(finding.seed.to_string().starts_with("0x5ced"), "{} is random", finding.seed);
         let again = bug
-            .exhibit(CaseSource::Seed(finding.seed), &CaseOptions::default(), None)
+            .counterexample(CaseSource::Seed(finding.seed), &CaseOptions::default(), None)
             .expect("it repeats")
             .expect("it fails again");
         assert_eq!(again.digest, finding.digest);

@@ -85,7 +85,7 @@ fn random_fates_strike_on_real_links() {
 }
 
 #[test]
-fn an_exhibit_is_caught_and_saved() {
+fn a_known_bad_protocol_is_caught_and_saved() {
     let arguments = ["naive::two_phase_commit_c", "--faults", "none", "--seeds", "4", "--first"];
     let ran = explored("real-exhibit", &arguments).exits(1);
     let lines = json(&ran);

@@ -1,4 +1,4 @@
-//! The launcher: an [`Engine`] that hands each case to a worker. Each campaign thread has one.
+//! The launcher: an [`Engine`] that hands each case to a worker. Each search thread has one.
 
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};

@@ -7,5 +7,5 @@
 pub use ::explorer::{
     AnyScenario, Broken, Budget, CaseFor, CaseOptions, ConfigOf, Counterexample, Expected, Finding,
     Metric, OpOf, Pending, Planted, Progress, Report, ReproError, Run, Sample, Scenario, SeedToken,
-    Shape, Strategy, Swept, Unit, campaign::Tally, explore,
+    Shape, Strategy, Swept, Unit, explore, search::Tally,
 };

@@ -6,11 +6,11 @@ mod evidence;
 use evidence::{Evidence, FAULTS_DUE};
 use explorer::Exceptions as _;
 use explorer::any::ReplayOptions;
-use explorer::campaign::fuzz::{Found, run_input};
+use explorer::search::fuzz::{Found, run_input};
 use explorer::subject::OnEngine;
 use explorer::{
-    AnyScenario, Broken, Budget, CaseOptions, Drafts, Effort, Field, Outcome, Replayed, Report,
-    Scenario, counterexample, field, repro, signature,
+    AnyScenario, Broken, Budget, CaseOptions, Drafts, Effort, Field, Outcome, Replayed, Scenario,
+    counterexample, field, repro, signature,
 };
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -177,7 +177,7 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
     eprintln!("{name}: a case fails, shrinking it");
 
     let budget = &Budget { except: options.except.clone(), ..Budget::seeds(1) };
-    let report = &mut explorer::campaign::empty_report(&name);
+    let report = &mut explorer::search::empty_report(&name);
     report.findings.push(finding.clone());
     let failures = Failures { subject: &OnEngine { scenario, narrow: on_heap }, budget, report };
     let shrink = |finding: &_| {
@@ -191,21 +191,21 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
         drafts.clear();
         return nondeterminism(&name, &format!("it first failed with {}", finding.anomaly));
     };
-    let SavedFailure { case: exhibit, path: saved, .. } = failure;
-    let title = explorer::story::title(&name, exhibit.mutant.as_deref());
-    let mut section = Section::of_case(&title, &exhibit);
+    let SavedFailure { case: counterexample, path: saved, .. } = failure;
+    let title = explorer::trace::title(&name, counterexample.mutant.as_deref());
+    let mut section = Section::of_case(&title, &counterexample);
     section.fields = match &saved {
         Ok(file) => {
             let path = file.strip_prefix(&package).unwrap_or(file).display().to_string();
             let replay = replay_command(&package, &path);
-            let saved = Saved { path, is_known: !exhibit.is_saved_as(file), replay };
+            let saved = Saved { path, is_known: !counterexample.is_saved_as(file), replay };
             vec![saved.field(), field!("replay", "{}", saved.replay)]
         }
         Err(error) => vec![field!("unsaved", "{error}")],
     };
     // Files saved in CI are discarded, so print the repro too.
     if saved.is_err() || repro::in_ci() {
-        section.fields.push(Field::plain(exhibit.repro));
+        section.fields.push(Field::plain(counterexample.repro));
     }
     section.to_string()
 }

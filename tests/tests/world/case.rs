@@ -187,7 +187,7 @@ fn partition_is_read_as_cut() {
 }
 
 #[test]
-fn a_case_reads_like_a_story() {
+fn a_case_reads_like_a_trace() {
     let case = still(2, vec![(10, 1, vec![Do::Ok(1)])])
         .with(effect(Edge::During, 1, EffectKind::Force, 2), Kind::Restart { node: n(1) });
     let text = toml::to_string(&case).expect("TOML");

@@ -1,5 +1,5 @@
-//! The clocks hold, the exhibit does not, and each property rejects a planted bug that no other
-//! rejects. L5 is a row of the list of known bugs.
+//! The clocks hold, the known-bad protocol does not, and each property rejects a planted bug that
+//! no other rejects. L5 is a row of the list of known bugs.
 
 use Property::{Condition, Refusal, Total};
 use clocks::naive::Wall;

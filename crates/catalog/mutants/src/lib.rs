@@ -24,7 +24,7 @@
 //! | `expected` | comma-separated failure signatures, one of which must be reported; `-` for none |
 //! | `also` | signatures of other checks that may detect the bug first |
 //! | `class` | how rare the bug is: `E`, `M`, `H`, `V` or `control` (see [`Class`]) |
-//! | `scenario` | the scenario whose campaigns must find the bug |
+//! | `scenario` | the scenario whose searches must find the bug |
 //! | `source` | background notes, separated by semicolons |
 //!
 //! Headers use the terms of the protocol's module docs. In particular, to *force* a record is to
@@ -49,16 +49,16 @@ pub struct Bug {
     pub id: &'static str,
     /// The protocol that is patched: the file or folder of that name in `protocols`.
     pub protocol: &'static str,
-    /// The scenario whose campaigns must find it.
+    /// The scenario whose searches must find it.
     pub scenario: &'static str,
     /// A one-line summary.
     pub what: &'static str,
     /// A schedule that exposes it.
     pub schedule: &'static str,
-    /// The failure signatures (`checker / class`), at least one of which a campaign must report.
+    /// The failure signatures (`checker / class`), at least one of which a search must report.
     /// Empty for a harmless change (`Class::Control`).
     pub expected: &'static [&'static str],
-    /// Other signatures that a campaign may report first, because their checks run earlier.
+    /// Other signatures that a search may report first, because their checks run earlier.
     pub also: &'static [&'static str],
     /// How rare it is.
     pub class: Class,
@@ -93,7 +93,7 @@ impl Class {
         }
     }
 
-    /// Returns how many cases a campaign may take to find the bug. For `Control`, this is the
+    /// Returns how many cases a search may take to find the bug. For `Control`, this is the
     /// number of cases that must pass.
     pub fn budget(self) -> u64 {
         match self {

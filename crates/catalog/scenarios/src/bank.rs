@@ -58,7 +58,7 @@ pub fn agreed() -> BuiltIn<PaxosCommit, Bank> {
     BuiltIn::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
 }
 
-/// The coverage marks that a wound-wait campaign must reach.
+/// The coverage marks that a wound-wait search must reach.
 const WAITING: &[&str] = &[
     "a wounded transaction began again",
     "a younger transaction waited",

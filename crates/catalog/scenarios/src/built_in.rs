@@ -34,7 +34,7 @@ impl<N: Node, S: Clone> BuiltIn<N, S> {
         Self { name, about, shape, setup, make: N::new, focus, mutants: Vec::new() }
     }
 
-    /// Creates a scenario that is expected to fail. Its campaigns need not reach any coverage mark.
+    /// Creates a scenario that is expected to fail. Its searches need not reach any coverage mark.
     pub(crate) fn naive(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
         Self::new(name, about, Shape { expected: Expected::Violated, marks: &[], ..shape }, setup)
     }

@@ -1,4 +1,4 @@
-//! The notation of each family of protocols, for the legends of their stories. A correct protocol
+//! The notation of each family of protocols, for the legends of their traces. A correct protocol
 //! and its naive versions share their terms, so a term says what a word means and names no flaw.
 
 use explorer::Term;

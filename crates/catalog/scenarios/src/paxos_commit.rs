@@ -10,7 +10,7 @@ use node::Rng;
 use protocols::paxos_commit::PaxosCommit;
 use world::{FaultKind, Faults};
 
-/// The coverage marks that a campaign must reach.
+/// The coverage marks that a search must reach.
 const MARKS: &[&str] = &[
     "a leader was outbid",
     "a new leader aborts",

@@ -71,19 +71,19 @@ pub fn asynchronous() -> BuiltIn<ThreePhaseCommit, FreeVotes> {
 /// Broken: participants execute before the final round, each based only on its own vote.
 pub fn version_a() -> BuiltIn<ThreePhaseCommitA, FreeVotes> {
     let about = "no decision: each participant acts on its own answer in every round";
-    FreeVotes::exhibit("naive::three_phase_commit_a", about)
+    FreeVotes::counterexample("naive::three_phase_commit_a", about)
 }
 
 /// Broken: the third phase rolls back what the second has committed.
 pub fn version_b() -> BuiltIn<ThreePhaseCommitB, FreeVotes> {
     let about = "when all are ready, commits and then rolls back";
-    FreeVotes::exhibit("naive::three_phase_commit_b", about)
+    FreeVotes::counterexample("naive::three_phase_commit_b", about)
 }
 
 /// Broken: reports a committed transaction as failed.
 pub fn version_c() -> BuiltIn<ThreePhaseCommitC, FreeVotes> {
     let about = "commits, then reports failure if a confirmation is missing";
-    FreeVotes::exhibit("naive::three_phase_commit_c", about)
+    FreeVotes::counterexample("naive::three_phase_commit_c", about)
 }
 
 /// Draws the timeouts, based on a delay bound Δ that is large enough for every generated network

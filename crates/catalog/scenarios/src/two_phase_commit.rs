@@ -38,7 +38,7 @@ impl FreeVotes {
         Self { acceptors: |_| 0, timing: commit::timing, keeps: |_| true };
 
     /// Returns the scenario of a commit protocol that is expected to fail.
-    pub fn exhibit<N: Commit>(name: &'static str, about: &'static str) -> BuiltIn<N, Self> {
+    pub fn counterexample<N: Commit>(name: &'static str, about: &'static str) -> BuiltIn<N, Self> {
         BuiltIn::naive(name, about, commit::shape(), Self::PLAIN)
     }
 }
@@ -73,31 +73,31 @@ pub fn presumed_commit() -> BuiltIn<TwoPhaseCommit, FreeVotes> {
 /// Broken: each participant decides for itself.
 pub fn version_a() -> BuiltIn<TwoPhaseCommitA, FreeVotes> {
     let about = "no decision: each participant is asked twice and decides";
-    FreeVotes::exhibit("naive::two_phase_commit_a", about)
+    FreeVotes::counterexample("naive::two_phase_commit_a", about)
 }
 
 /// Broken: executes before deciding.
 pub fn version_b() -> BuiltIn<TwoPhaseCommitB, FreeVotes> {
     let about = "participants execute before the coordinator decides";
-    FreeVotes::exhibit("naive::two_phase_commit_b", about)
+    FreeVotes::counterexample("naive::two_phase_commit_b", about)
 }
 
 /// Broken: the coordinator does not know its participants.
 pub fn version_c() -> BuiltIn<TwoPhaseCommitC, FreeVotes> {
     let about = "participants call a coordinator that always says commit";
-    FreeVotes::exhibit("naive::two_phase_commit_c", about)
+    FreeVotes::counterexample("naive::two_phase_commit_c", about)
 }
 
 /// Broken: leaves prepared participants without a decision.
 pub fn version_d() -> BuiltIn<TwoPhaseCommitD, FreeVotes> {
     let about = "after a No, the prepared participants are never told";
-    FreeVotes::exhibit("naive::two_phase_commit_d", about)
+    FreeVotes::counterexample("naive::two_phase_commit_d", about)
 }
 
 /// Broken: only the client learns the decision.
 pub fn version_e() -> BuiltIn<TwoPhaseCommitE, FreeVotes> {
     let about = "the first one prepared decides, and nobody is told";
-    FreeVotes::exhibit("naive::two_phase_commit_e", about)
+    FreeVotes::counterexample("naive::two_phase_commit_e", about)
 }
 
 /// Draws one to four items, some on a hot key so that transactions conflict.

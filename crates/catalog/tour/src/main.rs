@@ -5,7 +5,7 @@
 
 use explorer::Exceptions as _;
 use explorer::any::CaseSource;
-use explorer::{AnyScenario, Budget, Effort, Progress, any::boxed, story};
+use explorer::{AnyScenario, Budget, Effort, Progress, any::boxed, trace};
 
 /// The most cases in which a bug must be found.
 const MAX_CASES: u64 = 20_000;
@@ -60,7 +60,11 @@ fn show_bug(introduction: &str, scenario: &dyn AnyScenario) {
     let finding = report.findings.first().expect("the search finds the flaw");
     let seed = report.token(finding);
     let found = scenario
-        .exhibit(CaseSource::Finding(finding, seed), &budget.narrow, Some(&Effort::default()))
+        .counterexample(
+            CaseSource::Finding(finding, seed),
+            &budget.narrow,
+            Some(&Effort::default()),
+        )
         .expect("the catalog is deterministic")
         .expect("a finding fails");
 
@@ -69,7 +73,7 @@ fn show_bug(introduction: &str, scenario: &dyn AnyScenario) {
     println!("{}\n", found.story.join("\n"));
     println!("  VIOLATED   {}", found.anomaly.to_string().replace("; ", ";\n             "));
     println!("  seed       {seed}, case {} of the search", report.cases);
-    println!("  shrunk     {} → {}", story::size(found.before), story::size(found.after));
+    println!("  shrunk     {} → {}", trace::size(found.before), trace::size(found.after));
     println!("  reproduce  cargo run -- explore {name} {flags} --shrink");
 }
 

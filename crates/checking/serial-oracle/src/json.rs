@@ -33,7 +33,7 @@ pub fn text(value: &Value) -> String {
     replace_tokens(&value.to_string(), decode)
 }
 
-/// Formats a value for a story: like [`text`], with a space after each comma and colon.
+/// Formats a value for a trace: like [`text`], with a space after each comma and colon.
 pub fn show(value: &Value) -> String {
     let list = |items: Vec<String>| items.join(", ");
     match value {

@@ -4,7 +4,7 @@ use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
 use clap::Args;
 use explorer::output::one_line;
-use explorer::story::plural;
+use explorer::trace::plural;
 use image::{Cache, Listing};
 
 /// List the cached container images and prepared disks, or remove them

@@ -1,7 +1,7 @@
 //! `tribunal exec`: runs a command on a machine, at any moment of a system's saved case.
 //!
 //! A *system* is the set of programs that a `tribunal.toml` describes. Its runs are deterministic,
-//! so a replay up to some time restores that moment. A user can then inspect what the story does
+//! so a replay up to some time restores that moment. A user can then inspect what the trace does
 //! not show, such as a database's locks. Other cases are refused: they have no such machines.
 //!
 //! This file only checks the arguments and prepares the images. It then replaces this process with
@@ -41,7 +41,7 @@ pub(crate) struct Arguments {
     command: Vec<String>,
 }
 
-/// Parses a virtual time. Spaces are ignored, so that `1390.1 ms` can be copied from a story.
+/// Parses a virtual time. Spaces are ignored, so that `1390.1 ms` can be copied from a trace.
 fn parse_time(text: &str) -> Result<Duration, &'static str> {
     match humantime::parse_duration(&text.replace(' ', "")) {
         Ok(time) if time.as_secs() < MAX_SECONDS => Ok(time),

@@ -1,11 +1,11 @@
 //! `tribunal explore`: checks the arguments, and opens and closes the outputs of a search.
 //!
-//! A *campaign* is the search of one scenario. `campaigns` runs and reports one for each scenario,
-//! and `failures` reports what they find. `test` handles the names of a package's Rust tests.
+//! `searches` runs and reports a search for each scenario, and `failures` reports what they find.
+//! `test` handles the names of a package's Rust tests.
 
 mod arguments;
-mod campaigns;
 mod failures;
+mod searches;
 mod test;
 
 use crate::exit::{self, Failure};
@@ -17,7 +17,6 @@ use crate::terminal::print::{note, print_line};
 use crate::terminal::{paste, progress};
 use arguments::RecordedArguments;
 pub(crate) use arguments::{Arguments, Output};
-use campaigns::Campaigns;
 use clap::Parser as _;
 use explorer::Exceptions as _;
 use explorer::any::On;
@@ -26,6 +25,7 @@ use explorer::{
 };
 use html_report::hints::suggestion;
 use node::MutationKind;
+use searches::Searches;
 use std::path::Path;
 use std::sync::Arc;
 use world::{Faults, Mutant};
@@ -35,7 +35,7 @@ const DEFAULT_SEEDS: u64 = 20_000;
 /// The default number of cases for all scenarios together: about a minute's work.
 const ALL_SEEDS: u64 = 200_000;
 
-/// Reports the shards' results, as if one machine had run the campaign.
+/// Reports the shards' results, as if one machine had run the search.
 pub(crate) fn merge(
     registry: &Registry,
     shard_results: Shards<ScenarioResult>,
@@ -127,7 +127,7 @@ fn check_arguments(
     Ok(())
 }
 
-/// Opens the outputs, runs the campaigns, and closes the outputs even after an error. Returns the
+/// Opens the outputs, runs the searches, and closes the outputs even after an error. Returns the
 /// exit code.
 fn search(
     registry: &Registry,
@@ -135,7 +135,7 @@ fn search(
     arguments: &Arguments,
     engine: On<'_>,
 ) -> Result<u8, Failure> {
-    // Check the outputs now, so that a long campaign does not fail at its end.
+    // Check the outputs now, so that a long search does not fail at its end.
     for scenario in chosen {
         repros::check_writable(&arguments.repro_root(*scenario))?;
     }
@@ -146,7 +146,7 @@ fn search(
         note!("{why}");
     }
     let code = arguments.output.during(|results| {
-        let code = Campaigns::new(arguments, engine, &stop, results, pages.as_mut()).run(chosen);
+        let code = Searches::new(arguments, engine, &stop, results, pages.as_mut()).run(chosen);
         repros::warn_about_unclaimed(registry);
         code
     });
@@ -244,7 +244,7 @@ fn check_strategy(arguments: &Arguments) -> Result<(), Failure> {
     Err(Failure::usage(format!("{message}: omit --strategy")))
 }
 
-/// Converts a campaign that could not run reliably into the command's error.
+/// Converts a search that could not run reliably into the command's error.
 fn campaign_error(report: &Report, broken: &Broken) -> Failure {
     let code = match broken {
         Broken::Nondeterminism { .. } => exit::NONDETERMINISM,
@@ -253,7 +253,7 @@ fn campaign_error(report: &Report, broken: &Broken) -> Failure {
     Failure { code, message: format!("{}: {}", report.scenario, broken) }
 }
 
-/// Returns the limits and the options of a scenario's campaign.
+/// Returns the limits and the options of a scenario's search.
 fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> Budget {
     let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;

@@ -79,7 +79,7 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
         print_line(field!("", "the bug is still there, or another one has the same signature"))?;
         print_line(field!("saved", "{}, the similar case, as open", saved.display()))?;
     } else if tried > 0 {
-        let cases = explorer::story::plural(tried, "similar case");
+        let cases = explorer::trace::plural(tried, "similar case");
         print_line(field!("nearby", "{cases} did not have its failure either"))?;
     }
     Ok(exit::HOLDS)

@@ -1,4 +1,4 @@
-//! `tribunal merge`: combines the results of a campaign's shards.
+//! `tribunal merge`: combines the results of a search's shards.
 
 use super::test::shards::SystemResult;
 use super::{explore, test};

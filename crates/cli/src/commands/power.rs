@@ -1,6 +1,6 @@
 //! `tribunal power`: measures how fast each strategy finds mutants.
 //!
-//! A *mutant* is a protocol with a planted bug, and a *campaign* is one search for it. Each
+//! A *mutant* is a protocol with a planted bug, and is searched for several times. Each
 //! scenario is also searched without a mutant, where any failure is a false alarm.
 
 mod measured;
@@ -76,14 +76,14 @@ struct Target<'a> {
     bugs: Vec<Mutant>,
 }
 
-/// One campaign to run.
+/// One search to run.
 struct Task {
     strategy: Strategy,
     campaign: u32,
     progress: Progress,
 }
 
-/// A campaign that has run.
+/// A search that has run.
 struct Finished {
     report: Report,
     cpu_time: Duration,
@@ -265,7 +265,7 @@ fn select_bugs(scenario: &dyn AnyScenario, requested: &[String]) -> Vec<Mutant> 
     }
 }
 
-/// Runs the campaigns of every strategy, one per core, and returns a result for each strategy.
+/// Runs the searches of every strategy, one per core, and returns a result for each strategy.
 fn measure(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
@@ -283,7 +283,7 @@ fn measure(
         }
     }
 
-    // Each campaign stays on one thread, whose CPU time is then the campaign's.
+    // Each search stays on one thread, whose CPU time is then the search's.
     let run = |task: &Task| {
         let budget = Budget {
             strategy: task.strategy,
@@ -314,7 +314,7 @@ fn measure(
     done.chunks(campaigns as usize).map(|own| summarize(own, expected)).collect()
 }
 
-/// Combines the campaigns of one strategy. `None` stands for a campaign that was skipped after an
+/// Combines the searches of one strategy. `None` stands for a search that was skipped after an
 /// interruption.
 fn summarize(campaigns: &[Option<Finished>], expected: Expected) -> Measured {
     let reports = || campaigns.iter().flatten().map(|finished| &finished.report);

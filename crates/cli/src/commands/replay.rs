@@ -1,4 +1,4 @@
-//! `tribunal replay`: runs a saved case again and prints its story.
+//! `tribunal replay`: runs a saved case again and prints its trace.
 
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
@@ -7,7 +7,7 @@ use crate::terminal::print::{note, print_line};
 use clap::Args;
 use explorer::field;
 use explorer::page::folder::{self, Folder};
-use explorer::{Replay, Replayed, Verdict, repro, story};
+use explorer::{Replay, Replayed, Verdict, repro, trace};
 use std::io::IsTerminal as _;
 use std::path::Path;
 use tracing_subscriber::filter::Targets;
@@ -143,7 +143,7 @@ pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
     };
     format!(
         "{:>10} {:<14} {:<10} {}{peer}",
-        story::time(event.at),
+        trace::time(event.at),
         name(event.node),
         event.kind_name(),
         event.text
@@ -174,9 +174,9 @@ fn log(replay: &Replay, until: Option<usize>) {
     let subscriber = tracing_subscriber::registry().with(log_filter()).with(lines);
     tracing::subscriber::with_default(subscriber, || {
         let limit = until.map_or(usize::MAX, |event| event.saturating_add(1));
-        // Skip the log lines of the code under test: the story already shows them.
+        // Skip the log lines of the code under test: the trace already shows them.
         for event in events(replay).iter().take(limit).filter(|event| !event.is_log()) {
-            let at = story::time(event.at);
+            let at = trace::time(event.at);
             let node = replay.names.get(event.node.index()).map_or("", String::as_str);
             let (incarnation, what) = (event.incarnation, event.kind_name());
             let text = &event.text;

@@ -69,30 +69,37 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let effort = Effort { time: arguments.budget, ..Effort::default() };
     let stop = progress::stop_on_interrupt()?;
-    let exhibit = progress::track_shrinking(&case.header.case.scenario, &stop, &effort, || {
-        case.cases.shrink(&case.saved, &effort)
-    })?;
-    let Some(exhibit) = exhibit else {
+    let counterexample =
+        progress::track_shrinking(&case.header.case.scenario, &stop, &effort, || {
+            case.cases.shrink(&case.saved, &effort)
+        })?;
+    let Some(counterexample) = counterexample else {
         print_line(field!("shrink", "the case failed once, but not when it ran again"))?;
         return Ok(exit::UNKNOWN);
     };
     let directory = match arguments.repros.as_deref() {
         None if !repro::in_ci() => parent.to_owned(),
-        root => repro::folder(&repros::root(root), &exhibit.scenario, exhibit.mutant.as_deref()),
+        root => repro::folder(
+            &repros::root(root),
+            &counterexample.scenario,
+            counterexample.mutant.as_deref(),
+        ),
     };
-    let saved = repro::save(&directory, &exhibit.repro);
-    print_line(failure::full(&exhibit, saved.as_deref().ok(), case.system.as_deref()))?;
+    let saved = repro::save(&directory, &counterexample.repro);
+    print_line(failure::full(&counterexample, saved.as_deref().ok(), case.system.as_deref()))?;
     if saved.is_err() {
-        print_line(&exhibit.repro)?;
+        print_line(&counterexample.repro)?;
     }
     let saved = saved?;
     if saved != path && saved.parent() == path.parent() && replay.status == Status::Open {
         print_line(field!("note", "{} is the same failure: delete it", path.display()))?;
     }
     let again = repros::command(&["replay"], &saved);
-    case.print_folder(|root| Folder::of_failure(&exhibit, &Inside::default(), &again, root))?;
+    case.print_folder(|root| {
+        Folder::of_failure(&counterexample, &Inside::default(), &again, root)
+    })?;
     if arguments.emit_test && tests::is_test_engine(case.header.engine.as_deref()) {
-        let name = &exhibit.scenario;
+        let name = &counterexample.scenario;
         print_line(field!("test", "none is needed: {name} replays its cases in tests/repros"))?;
     } else if arguments.emit_test {
         print_line(test_source(&saved))?;

@@ -1,8 +1,8 @@
 //! `tribunal test`: searches the system that a `tribunal.toml` describes, or tests a command.
 
-mod campaigns;
 mod command;
 mod rerun;
+mod searches;
 pub(super) mod shards;
 
 use super::explore::Output;

@@ -17,7 +17,7 @@ use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
 use explorer::page::{Inside, Run, origin_facts};
-use explorer::{repro, story};
+use explorer::{repro, trace};
 use std::path::{Path, PathBuf};
 
 /// Write an HTML report that shows what happens in a saved case, or in a recorded history
@@ -123,7 +123,7 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
         _ => Inside::default(),
     };
     let mutant = repros::mutant(text).map(|mutant| mutant.to_string());
-    let title = story::title(name, mutant.as_deref());
+    let title = trace::title(name, mutant.as_deref());
     let mut run = Run::of_replay(&replay, title, repros::command(&["replay"], path), &inside);
 
     // Omit the seed if the replay differs from the saved run, because the seed may no longer

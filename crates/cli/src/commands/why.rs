@@ -8,7 +8,7 @@ use crate::resolve::{cases, tests};
 use crate::terminal::print::print_line;
 use crate::terminal::width::wrap;
 use clap::Args;
-use explorer::story;
+use explorer::trace;
 use explorer::why::{Turning, Why, Without};
 use explorer::{Field, field};
 use test_runner::report::Section;
@@ -83,7 +83,7 @@ fn turning_point(why: &Why) -> Vec<Field> {
         Some(Turning { before, after }) => format!(
             "at {}: of {} random continuations, {} fail the same way when branched before this \
              step, and {} after it",
-            why.events.get(before.events).map_or(String::new(), |event| story::time(event.at)),
+            why.events.get(before.events).map_or(String::new(), |event| trace::time(event.at)),
             after.tried,
             before.failed,
             after.failed

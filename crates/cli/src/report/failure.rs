@@ -2,7 +2,7 @@
 
 use crate::resolve::repros;
 use crate::terminal::paste;
-use explorer::story::{size, system_title, title};
+use explorer::trace::{size, system_title, title};
 use explorer::verbosity::{details, is_verbose};
 use explorer::{Counterexample, Field, counterexample, field, repro, unclaimed};
 use std::path::Path;

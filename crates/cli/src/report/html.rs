@@ -1,11 +1,11 @@
-//! `explore --report DIR`: the page of a campaign, with a page for each of its failures.
+//! `explore --report DIR`: the page of a search, with a page for each of its failures.
 
 use crate::exit::Failure;
 use crate::report::text::conclusions;
 use crate::resolve::repros;
 use crate::terminal::paste;
 use explorer::page::{Inside, save};
-use explorer::{AnyScenario, Counterexample, Report, Verdict, story};
+use explorer::{AnyScenario, Counterexample, Report, Verdict, trace};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub(crate) struct Pages {
 }
 
 impl Pages {
-    /// Creates the report's directory, and checks that it is writable before any campaign runs.
+    /// Creates the report's directory, and checks that it is writable before any search runs.
     pub(crate) fn open(directory: &Path) -> Result<Self, Failure> {
         if directory.exists() && !directory.is_dir() {
             let shown = directory.display();
@@ -40,15 +40,16 @@ impl Pages {
     pub(crate) fn add_failure(
         &mut self,
         scenario: &dyn AnyScenario,
-        exhibit: &Counterexample,
+        counterexample: &Counterexample,
         saved: Option<&Path>,
     ) -> Result<(), Failure> {
-        let inside = Inside::of(scenario, saved.unwrap_or(Path::new("case")), &exhibit.repro);
+        let inside =
+            Inside::of(scenario, saved.unwrap_or(Path::new("case")), &counterexample.repro);
         let command = saved.map(|saved| repros::command(&["replay"], saved)).unwrap_or_default();
-        let written = save(exhibit, &inside, &command, &self.directory);
+        let written = save(counterexample, &inside, &command, &self.directory);
         let written = written.map_err(|error| Failure::file(error.to_string()))?;
         let name = written.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        self.failures.insert(exhibit.anomaly.signature(), name);
+        self.failures.insert(counterexample.anomaly.signature(), name);
         Ok(())
     }
 
@@ -67,7 +68,7 @@ impl Pages {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let data = json!({
             "kind": "campaign",
-            "title": format!("Results of {}", story::plural(self.scenarios.len(), "scenario")),
+            "title": format!("Results of {}", trace::plural(self.scenarios.len(), "scenario")),
             "command": paste::line(&words),
             "facts": [
                 ["cases", self.cases.to_string()],
@@ -110,7 +111,7 @@ fn scenario_json(report: &Report, pages: &BTreeMap<String, String>) -> Value {
         })
     });
     json!({
-        "name": story::title(&report.scenario, report.mutant.as_deref()),
+        "name": trace::title(&report.scenario, report.mutant.as_deref()),
         "verdict": verdict,
         "expected": is_expected(report),
         "message": message,

@@ -11,7 +11,7 @@ use test_runner::exit::is_expected;
 pub(crate) struct Summary {
     correct: Group,
     broken: Group,
-    /// Whether any campaign had a focus.
+    /// Whether any search had a focus.
     pub(crate) is_focused: bool,
     cases: u64,
     elapsed: Duration,

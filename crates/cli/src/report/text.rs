@@ -1,9 +1,9 @@
-//! A campaign's results as text: the table and the details.
+//! A search's results as text: the table and the details.
 //!
-//! A *campaign* is the search of one scenario, and a *shard* is one machine's part of it.
+//! A *shard* is one machine's part of a search.
 
 use crate::terminal::width::width;
-use explorer::story::title;
+use explorer::trace::title;
 use explorer::verbosity::is_verbose;
 use explorer::{Finding, Report, Swept, repro};
 use history::clip::fit;
@@ -58,7 +58,7 @@ impl Table {
         self.line("scenario", "cases", "faults", "verdict", "cases/s")
     }
 
-    /// Formats the row of a complete campaign. `missed` has the kinds of faults that were allowed
+    /// Formats the row of a complete search. `missed` has the kinds of faults that were allowed
     /// but never had an effect.
     pub(crate) fn row(&self, report: &Report, missed: Faults) -> String {
         let verdict = match report.verdict() {
@@ -113,7 +113,7 @@ impl Table {
     }
 }
 
-/// Formats a campaign's faults, marks, metrics and digest.
+/// Formats a search's faults, marks, metrics and digest.
 fn statistics(report: &Report) -> String {
     let mut text = String::new();
     let faults: Vec<String> = report
@@ -140,7 +140,7 @@ fn statistics(report: &Report) -> String {
     text
 }
 
-/// Formats what a campaign has and has not shown. `seeds` is the planned number of cases.
+/// Formats what a search has and has not shown. `seeds` is the planned number of cases.
 pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     // A single passing case has no other result to show, so print its statistics and digest.
     let has_statistics = is_verbose() || report.cases == 1 && report.findings.is_empty();
@@ -199,7 +199,7 @@ pub(crate) fn not_exercised(report: &Report, kinds: Faults) -> String {
     format_list("faults not exercised (allowed, but without effect in any case)", &names)
 }
 
-/// Returns sentences on what a campaign does and does not show.
+/// Returns sentences on what a search does and does not show.
 pub(crate) fn conclusions(report: &Report) -> Vec<String> {
     let mut sentences = Vec::new();
     let random = |cases| report.strategy.drawn_at_random(cases);
@@ -223,7 +223,7 @@ pub(crate) fn conclusions(report: &Report) -> Vec<String> {
     sentences
 }
 
-/// Formats how many faults of each kind have had an effect, over all of an engine's campaigns so
+/// Formats how many faults of each kind have had an effect, over all of an engine's searches so
 /// far.
 pub(crate) fn totals(totals: &[(&'static str, u64)]) -> String {
     let totals: Vec<String> = totals.iter().map(|(what, n)| format!("{n} {what}")).collect();

@@ -1,11 +1,11 @@
-//! Shows progress during a campaign or shrinking: a bar on a terminal, and otherwise a line every
+//! Shows progress during a search or shrinking: a bar on a terminal, and otherwise a line every
 //! 10 s. A failure is saved and printed as soon as it is found.
 
 use crate::exit::Failure;
 use crate::terminal::print::note;
 use explorer::abandon::GRACE_PERIOD;
-use explorer::story::size;
 use explorer::subject::{save_findings, ticking};
+use explorer::trace::size;
 use explorer::{Drafts, Effort, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::IsTerminal as _;
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 pub(crate) const TICK: Duration = Duration::from_millis(50);
 /// Ticks before the bar appears, so that short runs show none.
 const BAR_DELAY: u64 = 4;
-/// Ticks to wait before announcing failures as they are found. A campaign that ends sooner reports
+/// Ticks to wait before announcing failures as they are found. A search that ends sooner reports
 /// them only at its end.
 const ANNOUNCE_DELAY: u64 = 20;
 /// Ticks between progress lines when standard error is not a terminal.
@@ -55,9 +55,9 @@ pub(crate) fn build_logger(what: &str) -> impl FnMut(&str) + Send {
     }
 }
 
-/// Shows the progress of `run`, a campaign of `seeds` cases. With `drafts`, each failure is saved
+/// Shows the progress of `run`, a search of `seeds` cases. With `drafts`, each failure is saved
 /// as soon as it is found.
-pub(crate) fn track_campaign<T>(
+pub(crate) fn track_search<T>(
     name: &str,
     seeds: u64,
     stop: &AtomicBool,
@@ -89,7 +89,7 @@ pub(crate) fn track_campaign<T>(
     done
 }
 
-/// Shows the progress of shrinking. Ctrl-C stops it. After an interrupted campaign, it gets the
+/// Shows the progress of shrinking. Ctrl-C stops it. After an interrupted search, it gets the
 /// rest of the grace period, which is enough for most failures.
 pub(crate) fn track_shrinking<T>(
     name: &str,

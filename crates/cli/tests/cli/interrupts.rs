@@ -1,11 +1,11 @@
-//! An interrupted campaign reports its results so far, and never reports success.
+//! An interrupted search reports its results so far, and never reports success.
 
 use crate::common::{Ran, run, scratch_dir, wait_until};
 use crate::{files, json, tribunal};
 use std::fs;
 use std::process::{Command, Stdio};
 
-/// Starts a campaign, signals it twice as `timeout` does, and returns its output.
+/// Starts a search, signals it twice as `timeout` does, and returns its output.
 fn interrupted(command: &mut Command, signal: &str) -> Ran {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     let pid = &child.id().to_string();

@@ -27,7 +27,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 /// A known-bad protocol, for tests that need a failure.
-const EXHIBIT: &str = "naive::register_without_write_back";
+const KNOWN_BAD: &str = "naive::register_without_write_back";
 /// A committed case that is marked as fixed, and passes with its saved digest.
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden.toml");
 const COMMANDS: [&str; 16] = [
@@ -40,7 +40,7 @@ fn typed(line: &str, dir: &Path) -> Ran {
     run(tribunal(&[]).args(line.split(' ')).current_dir(dir))
 }
 
-/// A failure of `EXHIBIT` that is found, shrunk and saved once, and shared by all tests.
+/// A failure of `KNOWN_BAD` that is found, shrunk and saved once, and shared by all tests.
 struct Found {
     printed: String,
     report: Value,
@@ -56,7 +56,7 @@ fn found() -> &'static Found {
         // directory.
         let test = std::thread::current().name().unwrap_or_default().replace(':', "-");
         let dir = scratch_dir(&format!("found-{test}"));
-        let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--out", "r.jsonl"];
+        let arguments = ["explore", KNOWN_BAD, "--seeds", "20000", "--out", "r.jsonl"];
         let ran = run(tribunal(&arguments).current_dir(&dir)).exits(1);
         let text = fs::read_to_string(dir.join("r.jsonl")).expect("the results");
         let lines: Vec<Value> =
@@ -241,7 +241,7 @@ fn file_errors() {
     ran(&["replay", shown(&dir)]).exits(74).complains(&[shown(&dir)]);
     ran(&["init", &format!("{}/below", shown(&file))]).exits(74).complains(&["file/below"]);
 
-    // These must fail before the campaign, which would take days.
+    // These must fail before the search, which would take days.
     let below = format!("{}/below", shown(&file));
     let explore = ["explore", "register", "--seeds", "1000000000"];
     let with = |more: &[&str]| run(tribunal(&explore).args(more).current_dir(&dir));
@@ -270,7 +270,7 @@ fn explore_exits_with_its_verdict() {
 #[test]
 fn an_unmatched_except_is_reported() {
     let longest = u64::MAX.to_string();
-    let explore = ["explore", EXHIBIT, "--first", "--no-shrink", "--budget", longest.as_str()];
+    let explore = ["explore", KNOWN_BAD, "--first", "--no-shrink", "--budget", longest.as_str()];
     let mistyped = [&explore[..], &["--except", "not linear"]].concat();
     let ran = run(tribunal(&mistyped).current_dir(scratch_dir("mistyped"))).exits(1);
     ran.mentions(&["no case failed with \"not linear\""]);
@@ -410,7 +410,7 @@ fn a_failure_fits_forty_lines_and_ends_with_commands() {
     assert_eq!(last, expected);
     assert!(lines[1..].iter().all(|line| line.chars().count() <= 120), "{printed}");
 
-    let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--no-shrink"];
+    let arguments = ["explore", KNOWN_BAD, "--seeds", "20000", "--no-shrink"];
     let large = run(tribunal(&arguments).current_dir(scratch_dir("unshrunk"))).exits(1).out;
     let printed = large.split("\n\n").nth(1).expect("the table, and the failure");
     assert!(count_without_legend(printed) <= 40, "{printed}");
@@ -427,9 +427,9 @@ fn the_printed_seed_leads_to_the_same_failure() {
         "{}",
         found().printed
     );
-    assert!(found().printed.contains(&format!(" explore {EXHIBIT} --seed {seed}\n")));
+    assert!(found().printed.contains(&format!(" explore {KNOWN_BAD} --seed {seed}\n")));
     let dir = scratch_dir("seed");
-    let arguments = ["explore", EXHIBIT, "--seed", seed, "--no-shrink", "--json"];
+    let arguments = ["explore", KNOWN_BAD, "--seed", seed, "--no-shrink", "--json"];
     let lines = json(&run(tribunal(&arguments).current_dir(dir)).exits(1));
     assert_eq!(lines[0]["cases"], 1);
     assert_eq!(lines[0]["digest"], digest);
@@ -448,7 +448,7 @@ fn a_repro_is_saved_atomically_and_once_per_signature() {
     assert!(!files(dir).iter().any(is_part), "half-written files stay behind");
 
     let root = dir.join("tests/repros");
-    let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--campaign", "7", "--no-shrink"];
+    let arguments = ["explore", KNOWN_BAD, "--seeds", "20000", "--campaign", "7", "--no-shrink"];
     let again = run(tribunal(&arguments).args(["--repros", shown(&root)])).exits(1);
     assert!(again.out.contains(shown(saved)), "{}", again.out);
     assert_eq!(repro::below(&root), std::slice::from_ref(saved), "one signature, one file");
@@ -461,7 +461,8 @@ fn a_single_seed_is_saved_in_the_source_tree_only_if_shrunk() {
     let seed = found().report["findings"][0]["seed"].as_str().expect("a seed");
     for (flags, root) in [(&[][..], "target/tribunal/repros"), (&["--shrink"], "tests/repros")] {
         let dir = scratch_dir(&format!("single-seed{}", flags.concat()));
-        run(tribunal(&["explore", EXHIBIT, "--seed", seed]).args(flags).current_dir(&dir)).exits(1);
+        run(tribunal(&["explore", KNOWN_BAD, "--seed", seed]).args(flags).current_dir(&dir))
+            .exits(1);
         let saved = repro::below(&dir);
         assert!(saved.len() == 1 && saved[0].starts_with(dir.join(root)), "{saved:?}");
     }
@@ -488,7 +489,7 @@ fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
     let dir = scratch_dir("jobs");
     let lines = |jobs: &str| {
         let flags = format!("--seeds 600 --jobs {jobs} --json --no-shrink");
-        let ran = typed(&format!("explore {EXHIBIT} register {flags}"), &dir);
+        let ran = typed(&format!("explore {KNOWN_BAD} register {flags}"), &dir);
         assert!(ran.code < 3, "{}", ran.err);
         let mut lines = json(&ran);
         for line in &mut lines {

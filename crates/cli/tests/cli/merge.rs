@@ -1,11 +1,11 @@
-//! Merged shards give the same result as an unsharded campaign.
+//! Merged shards give the same result as an unsharded search.
 
-use super::{EXHIBIT, json, tribunal, typed};
+use super::{KNOWN_BAD, json, tribunal, typed};
 use crate::common::{run, scratch_dir};
 use serde_json::Value;
 use std::path::Path;
 
-/// Runs a campaign in `shards` parts and merges them. With 0, runs it unsharded.
+/// Runs a search in `shards` parts and merges them. With 0, runs it unsharded.
 fn results(dir: &Path, arguments: &str, shards: usize, code: i32) -> Vec<Value> {
     let explore = format!("explore --no-shrink {arguments}");
     if shards == 0 {
@@ -26,7 +26,7 @@ fn merged_shards_equal_an_unsharded_campaign() {
     let campaigns = [
         ("login --seeds 4200", 0),
         ("register --strategy sweep --faults loss --seeds 2200", 0),
-        (&format!("{EXHIBIT} --seeds 500 --strategy random --campaign 0x7"), 1),
+        (&format!("{KNOWN_BAD} --seeds 500 --strategy random --campaign 0x7"), 1),
         ("register --mutant send_before_force --faults crash,loss --first", 1),
     ];
     for (nth, (arguments, code)) in campaigns.into_iter().enumerate() {

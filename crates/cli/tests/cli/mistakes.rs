@@ -1,7 +1,7 @@
 //! Usage errors: every command reports the same mistake in the same way, and no flag is misleading.
 
 use crate::common::{run, scratch_dir};
-use crate::{EXHIBIT, files, found, ran, shown, tribunal, typed};
+use crate::{KNOWN_BAD, files, found, ran, shown, tribunal, typed};
 use std::fs;
 
 #[test]
@@ -60,7 +60,7 @@ fn until_works_without_trace() {
 #[ignore = "slow"]
 fn a_known_bug_can_be_ignored() {
     let text = |key: &str| found().failure[key].as_str().expect("a text");
-    let explore = ["explore", EXHIBIT, "--seed", text("seed"), "--except", text("signature")];
+    let explore = ["explore", KNOWN_BAD, "--seed", text("seed"), "--except", text("signature")];
     let out = run(tribunal(&explore).current_dir(scratch_dir("ignored"))).exits(0).out;
     assert!(out.contains("ignored by --except"), "{out}");
 }

@@ -1,7 +1,7 @@
 //! Printed commands work when pasted into a shell, and tables fit the terminal.
 
 use crate::common::{command, run, scratch_dir};
-use crate::{EXHIBIT, case, changed, found, ran, shown, tribunal};
+use crate::{KNOWN_BAD, case, changed, found, ran, shown, tribunal};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -23,7 +23,7 @@ fn pasted(line: &str, dir: &Path) -> Command {
 #[ignore = "slow"]
 fn an_installed_program_names_itself() {
     let dir = scratch_dir("installed");
-    let mut explore = tribunal(&["explore", EXHIBIT, "--seeds", "20000", "--no-shrink"]);
+    let mut explore = tribunal(&["explore", KNOWN_BAD, "--seeds", "20000", "--no-shrink"]);
     explore.current_dir(&dir).env_remove("CARGO_MANIFEST_DIR");
     let found = run(&mut explore).exits(1).out;
     let replay = after_label(&found, "replay");
@@ -37,7 +37,7 @@ fn an_installed_program_names_itself() {
 #[test]
 fn a_path_with_blanks_is_pasted_whole() {
     let dir = scratch_dir("it's here");
-    let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--no-shrink", "--repros", "my own"];
+    let arguments = ["explore", KNOWN_BAD, "--seeds", "20000", "--no-shrink", "--repros", "my own"];
     let mut explore = tribunal(&arguments);
     let found = run(explore.current_dir(&dir).env_remove("CARGO_MANIFEST_DIR")).exits(1).out;
     run(&mut pasted(after_label(&found, "replay"), &dir)).exits(1);

@@ -18,7 +18,7 @@ fn the_verdict_is_printed_despite_a_full_disk() {
     assert!(files(&dir).is_empty());
 }
 
-/// A file size limit imitates a disk that fills up during a campaign.
+/// A file size limit imitates a disk that fills up during a search.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_good_file_outlives_a_run_that_cannot_write() {

@@ -1,7 +1,7 @@
 //! Tests of `view`, `why` and `explore --report`.
 
 use crate::common::{run, scratch_dir};
-use crate::{EXHIBIT, found, ran, shown, tribunal, typed};
+use crate::{KNOWN_BAD, found, ran, shown, tribunal, typed};
 use std::fs;
 
 #[test]
@@ -45,7 +45,7 @@ fn a_run_is_written_for_other_tools() {
 
 #[test]
 #[ignore = "slow"]
-fn a_page_has_the_story_and_links_its_lines_to_events() {
+fn a_page_has_the_trace_and_links_its_lines_to_events() {
     let dir = tempfile::tempdir().expect("a directory");
     let view = |format| {
         let out = dir.path().join(format);
@@ -86,13 +86,13 @@ fn a_history_has_a_page() {
 #[ignore = "slow"]
 fn a_campaign_has_a_page_that_leads_to_its_failures() {
     let dir = scratch_dir("report");
-    let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--no-shrink", "--report", "out"];
+    let arguments = ["explore", KNOWN_BAD, "--seeds", "20000", "--no-shrink", "--report", "out"];
     let printed = run(tribunal(&arguments).current_dir(&dir)).exits(1).out;
     assert!(printed.ends_with("  report   out/index.html\n"), "{printed}");
     let index = fs::read_to_string(dir.join("out/index.html")).expect("the first page");
     let (_, page) = index.split_once(r#""page":""#).expect("a failure");
     let (page, _) = page.split_once('"').expect("its name");
     assert!(dir.join("out").join(page).is_file(), "{page}");
-    let onto = ["explore", EXHIBIT, "--seeds", "1", "--report", "out/index.html"];
+    let onto = ["explore", KNOWN_BAD, "--seeds", "1", "--report", "out/index.html"];
     run(tribunal(&onto).current_dir(&dir)).exits(74).mentions(&["--report needs one"]);
 }

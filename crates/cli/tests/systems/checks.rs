@@ -1,4 +1,4 @@
-//! Exit statuses, histories and assertions, and campaigns that check none of them.
+//! Exit statuses, histories and assertions, and searches that check none of them.
 
 use super::Project;
 

@@ -1,4 +1,4 @@
-//! A campaign holds only on evidence.
+//! A search holds only on evidence.
 
 use super::{IDLE, Project};
 use crate::common::{files, json};

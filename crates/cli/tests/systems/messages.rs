@@ -1,4 +1,4 @@
-//! Stories in decoded messages. These tests need servers, which the gate installs.
+//! Traces in decoded messages. These tests need servers, which the gate installs.
 
 use super::images::saved_case;
 use super::{Project, assert_shows, guide_block};
@@ -45,7 +45,7 @@ fn the_guide_tells_a_lost_update_and_queries_its_open_transactions() {
 
 #[test]
 #[ignore = "needs Redis"]
-fn every_output_has_the_messages_but_no_password_and_the_story_no_polling() {
+fn every_output_has_the_messages_but_no_password_and_the_trace_no_polling() {
     assert!(fs::exists("/usr/bin/redis-server").unwrap_or(false), "this test needs Redis");
 
     let file = r#"faults = "none"

@@ -1,6 +1,4 @@
 //! Tests that a failure's report shows its cause, and that every file and command in it works.
-//!
-//! A *story* is the trace in a report.
 
 use super::Project;
 use crate::common::{Ran, files, json, run};
@@ -36,7 +34,7 @@ fn saved_id(project: &Project) -> String {
 }
 
 #[test]
-fn a_story_shows_the_death_of_a_thread_among_many_errors() {
+fn a_trace_shows_the_death_of_a_thread_among_many_errors() {
     let script = r#"noise() { for word; do echo "error: no $word"; done; }
         entry invoke read; noise a b c d e f; echo 'Exception in thread Thread-3:'
         noise g h i j k l m n o p q r s; entry ok read; assert always true true false stuck"#;
@@ -46,7 +44,7 @@ fn a_story_shows_the_death_of_a_thread_among_many_errors() {
 
 #[test]
 #[ignore = "slow"]
-fn a_long_story_keeps_the_fault_and_the_cited_operations() {
+fn a_long_trace_keeps_the_fault_and_the_cited_operations() {
     let project = forgetful();
     let ran = project.run("test").exits(1);
     let lost = ran.out.split("lost: ").nth(1).and_then(|rest| rest.split(' ').next());
@@ -178,7 +176,7 @@ fn every_printed_command_runs_as_printed() {
     shell(lines[1]["rerun"].as_str().expect("a command")).exits(1);
 }
 
-/// Converts a time or a length of a story to milliseconds, such as `1.5 s` or `250µs`.
+/// Converts a time or a length of a trace to milliseconds, such as `1.5 s` or `250µs`.
 fn milliseconds(text: &str) -> f64 {
     let text = text.trim_start();
     let (number, rest) = text.split_at(text.find(char::is_alphabetic).expect("a unit"));
@@ -193,7 +191,7 @@ fn milliseconds(text: &str) -> f64 {
 }
 
 #[test]
-fn a_passing_story_says_how_long_a_machine_was_down() {
+fn a_passing_trace_says_how_long_a_machine_was_down() {
     let script = "while read number seed <&4; do call read; done 4<$TRIBUNAL_PLAN";
     let project = Project::of_server("'ok 0'", script, "check = '--model cas-register'");
     project.edit("tribunal.toml", "faults = 'none'", "faults = 'crash'");
@@ -203,14 +201,14 @@ fn a_passing_story_says_how_long_a_machine_was_down() {
     for case in 0..4 {
         // Seeds that start with `0x5ced` give scheduled cases, in which the length of a crash is
         // chosen during the run. The trace must still show that length.
-        let story = project.run(&format!("test --seed 0x5cedcdb1c322df8{case}")).out;
-        let mut lines = story.lines();
+        let trace = project.run(&format!("test --seed 0x5cedcdb1c322df8{case}")).out;
+        let mut lines = trace.lines();
         while let Some(crash) = lines.find(|line| line.contains("FAULT crash, down for ")) {
             let length = crash.rsplit(' ').next().expect("a length");
             let start = lines.find(|line| line.contains("start, incarnation")).expect("a start");
 
             let error = milliseconds(start) - milliseconds(crash) - milliseconds(length);
-            assert!(error.abs() < 3.0, "{story}");
+            assert!(error.abs() < 3.0, "{trace}");
             crashes += 1;
         }
     }

@@ -132,7 +132,7 @@ pub(crate) struct Ran {
     pub(crate) record: Record,
     pub(crate) payloads: Payloads,
     pub(crate) insight: Insight,
-    /// See [`Traced::drift`](explorer::simulator::Traced::drift).
+    /// See [`RunResult::drift`](explorer::simulator::RunResult::drift).
     pub(crate) drift: Vec<String>,
     /// The scheduler's decisions, unless the run's process has died.
     pub(crate) scheduled: Option<Scheduled>,

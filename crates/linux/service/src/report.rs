@@ -1,6 +1,6 @@
 //! The parts of a trial's report that only services have.
 //!
-//! Each module formats some lines from a campaign's totals, and `subject` puts them in order. No
+//! Each module formats some lines from a search's totals, and `subject` puts them in order. No
 //! verdict is decided here: `evidence::rules` does that.
 //!
 //! - `tried`: the cases, their faults, and the marks that they have reached

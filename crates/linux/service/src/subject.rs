@@ -10,7 +10,7 @@ mod summary;
 use crate::engine::Processes;
 use crate::engine::inputs::{MIXED_BUILDS, ShardInputs};
 use crate::evidence::error_replies::applicable_kinds;
-use crate::evidence::rules::{Campaign, Reason};
+use crate::evidence::rules::{Reason, Searched};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::{mask_saved_case, masked};
 use crate::kinds::NAME;
@@ -22,7 +22,7 @@ use crate::scenario::sweep::{Account, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::Exceptions as _;
 use explorer::abandon::unless_abandoned;
-use explorer::campaign::Rank;
+use explorer::search::Rank;
 use explorer::simulator::{Simulator, typed};
 use explorer::subject::{
     Cases, Checked, Error, Export, SavedCase, Subject, Summary, usual_shrink_time,
@@ -82,7 +82,7 @@ impl Trials<'_> {
         self
     }
 
-    /// Returns the evidence of the latest campaign, and the first run's assertions and assumptions.
+    /// Returns the evidence of the latest search, and the first run's assertions and assumptions.
     fn totals(&self) -> Totals {
         let mut totals = self.service.ledger.totals();
         let facts = self.service.first_run.facts.iter();
@@ -93,7 +93,7 @@ impl Trials<'_> {
     }
 
     /// Combines a report and its evidence with the test's settings.
-    fn campaign<'b>(&'b self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
+    fn searched<'b>(&'b self, report: &'b Report, totals: &'b Totals) -> Searched<'b> {
         let Service { test, faults, groups, .. } = self.service;
         let anywhere = if self.service.has_only_tester() { OWN_KINDS } else { SHARED_KINDS };
         let reach =
@@ -101,7 +101,7 @@ impl Trials<'_> {
         let reach = groups.iter().map(|group| reach(&group.name)).collect();
         let patterns = self.service.ledger.patterns().clone();
         let has_replicas = groups.iter().any(|group| *group.count.end() > 1);
-        Campaign {
+        Searched {
             report,
             totals,
             test,
@@ -115,7 +115,7 @@ impl Trials<'_> {
 
     /// Adds the reasons that `rules` returns to a report without a failure. Any such reason makes
     /// the verdict unknown, as when no operation has succeeded.
-    fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
+    fn judge(&self, report: &mut Report, rules: fn(&Searched<'_>) -> Vec<Reason>) {
         let totals = &self.totals();
 
         // `explorer` does not count the faults that only services have, so count them here.
@@ -133,7 +133,7 @@ impl Trials<'_> {
             report.vacuous.clear();
         } else if report.findings.is_empty() && !report.interrupted && report.cases > 0 {
             let reasons =
-                rules(&self.campaign(report, totals)).into_iter().map(|reason| reason.text);
+                rules(&self.searched(report, totals)).into_iter().map(|reason| reason.text);
             // If every operation has failed, the reason with their most common error comes first.
             // Ignored failures cut operations short, and are then the better explanation.
             let is_all_ignored = totals.cases(&Fact::Ignored) == report.cases;
@@ -145,7 +145,7 @@ impl Trials<'_> {
         report::advise(report);
     }
 
-    /// Judges a whole campaign.
+    /// Judges a whole search.
     fn conclude(&self, mut report: Report) -> Report {
         // No case runs a machine's setup, so only the first run can satisfy its assertions.
         if self.service.test.awaits_startup() {
@@ -153,7 +153,7 @@ impl Trials<'_> {
                 report.marks.entry(mark.clone()).or_insert(1);
             }
         }
-        self.judge(&mut report, |campaign| campaign.reasons());
+        self.judge(&mut report, |searched| searched.reasons());
 
         let account = self.account(&report, &self.totals());
         report.vacuous.splice(..0, account.into_iter().flat_map(|account| account.problems));
@@ -163,7 +163,7 @@ impl Trials<'_> {
         report
     }
 
-    /// Returns the sweep's own report on a campaign, if it has one.
+    /// Returns the sweep's own report on a search, if it has one.
     fn account(&self, report: &Report, totals: &Totals) -> Option<Account> {
         self.service.sweep.as_ref()?.account(self.service, &Tallies::new(report.cases, totals))
     }
@@ -171,7 +171,7 @@ impl Trials<'_> {
     /// Returns a budget with the number of cases that the sweep wants for it.
     fn resolve(&self, budget: &Budget) -> Budget {
         let sweep = self.service.sweep.as_ref();
-        let seeds = sweep.map(|sweep| sweep.campaign_length(self.service, budget.seeds));
+        let seeds = sweep.map(|sweep| sweep.search_length(self.service, budget.seeds));
         Budget { seeds: seeds.unwrap_or(budget.seeds), ..budget.clone() }
     }
 
@@ -211,7 +211,7 @@ impl Subject for Trials<'_> {
     }
 
     fn drafts(&self, root: &Path, budget: &Budget) -> Drafts {
-        Drafts::for_campaign(root, &self.service.name, budget).on(NAME)
+        Drafts::for_search(root, &self.service.name, budget).on(NAME)
     }
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
@@ -285,7 +285,7 @@ impl Subject for Trials<'_> {
         self.service.ledger.clear();
         self.service.ledger.set_patterns(budget);
         let mut rerun = self.simulator().rerun(seed, budget)?;
-        self.judge(&mut rerun.report, |campaign| campaign.reasons_of_case());
+        self.judge(&mut rerun.report, |searched| searched.reasons_of_case());
         Ok(rerun)
     }
 
@@ -386,7 +386,7 @@ impl Cases for Trials<'_> {
     }
 }
 
-/// Returns whether a short campaign is inconclusive only because no fault has taken effect yet.
+/// Returns whether a short search is inconclusive only because no fault has taken effect yet.
 fn needs_more_cases(report: &Report) -> bool {
     let (_, succeeded) = report.operations;
     (1..MIN_CASES_WITHOUT_EFFECT).contains(&report.cases)

@@ -1,7 +1,7 @@
 //! The history of a run, as JSON lines for the checkers.
 //!
 //! A checker sees only that text, and refers to operations by line number. This module maps line
-//! numbers back to times and calls. Those serve as the evidence for a pass, and in the *story*, the
+//! numbers back to times and calls. Those serve as the evidence for a pass, and in the *trace*, the
 //! report's account of a failure.
 
 mod related;
@@ -132,7 +132,7 @@ impl History {
     pub(crate) fn attach(&self, driver: &Driver, check: Option<&Check>) -> String {
         let text = self.text(driver);
         if !text.is_empty() {
-            driver.story().keep_history(check.map_or("", |check| &check.flags), &text);
+            driver.trace().keep_history(check.map_or("", |check| &check.flags), &text);
         }
         text
     }
@@ -162,10 +162,10 @@ impl History {
         }
 
         for entry in judgement.cited.iter().filter_map(|line| self.on_line(*line)) {
-            driver.story().cite(entry.call);
+            driver.trace().cite(entry.call);
         }
         for call in related::calls(&self.entries, &judgement) {
-            driver.story().relate(call);
+            driver.trace().relate(call);
         }
         judgement
     }

@@ -1,6 +1,6 @@
 //! Decodes a connection into requests and replies: HTTP, gRPC, PostgreSQL, MySQL and Redis.
 //!
-//! A *story*, the report's account of a failing run, can then show `GET k → tea` in place of raw
+//! A *trace*, the report's account of a failing run, can then show `GET k → tea` in place of raw
 //! bytes. Servers may listen on any port, so a connection's first bytes decide its protocol.
 //!
 //! This crate has all that Tribunal knows of these protocols. [`preview`] describes single messages
@@ -136,7 +136,7 @@ impl Exchange {
         [&mut self.request].into_iter().chain(&mut self.reply)
     }
 
-    /// Returns its request and its reply as a story shows them.
+    /// Returns its request and its reply as a trace shows them.
     pub fn shorten(&self) -> (String, Option<String>) {
         let request = match self.language {
             Language::Sql => sql::shorten(&self.request.text),

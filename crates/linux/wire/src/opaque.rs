@@ -94,7 +94,7 @@ impl<'a> Stream<'a> {
         self.hidden.iter().any(|hidden| overlap(&hidden.bytes, range))
     }
 
-    /// Describes some of the bytes on one line of a story, if the stream has them.
+    /// Describes some of the bytes on one line of a trace, if the stream has them.
     pub fn describe(&self, range: Range<usize>) -> Option<String> {
         self.bytes.get(range.clone())?;
         Some(text::clip(&self.describe_whole(range), text::MAX_REQUEST))

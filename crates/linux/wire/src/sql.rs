@@ -1,8 +1,8 @@
-//! Turns the statements that the PostgreSQL and MySQL decoders find into lines of a *story*, the
+//! Turns the statements that the PostgreSQL and MySQL decoders find into lines of a *trace*, the
 //! report's account of a failing run.
 //!
 //! [`statement`] fills in the parameters, so that the reader sees `id = 7` and not `id = $1`. It
-//! also decides the statement's [`Intent`], by which a story separates reads and writes from a
+//! also decides the statement's [`Intent`], by which a trace separates reads and writes from a
 //! driver's housekeeping. [`shorten`] then removes the noise that ORMs generate.
 //!
 //! The rules look at tokens and keywords, and parse no grammar. They must accept every dialect and

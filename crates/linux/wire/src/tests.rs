@@ -220,7 +220,7 @@ fn a_request_may_have_any_number_of_headers() {
     assert_eq!(frame.len, request.len());
 }
 
-/// Decodes a recording into lines of a story.
+/// Decodes a recording into lines of a trace.
 #[cfg(feature = "http2")]
 fn lines_of(recording: &Recording) -> Vec<String> {
     let all = Decoder::default().decode(&recording.requests, &recording.replies);

@@ -6,9 +6,8 @@
 
 pub use crate::report::counterexample::{Counterexample, Rerun};
 pub use crate::report::replayed::{Replay, Replayed};
-pub use crate::triage::exhibit::CaseSource;
+pub use crate::triage::counterexample::CaseSource;
 
-use crate::campaign::{self, Broken, Budget, Progress, Report, SeedToken};
 use crate::case::engine::Engine;
 use crate::case::erased::erase;
 use crate::case::protocol::{Erased, Protocol};
@@ -21,9 +20,10 @@ use crate::report::why::Why;
 use crate::run::look::Seen;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::{CaseFor, Expected, Scenario, Shape};
-use crate::search::case_of;
+use crate::search::{self, Broken, Budget, Progress, Report, SeedToken};
 use crate::shrink::Effort;
-use crate::triage::exhibit::{exhibit_case, exhibit_source};
+use crate::strategies::case_of;
+use crate::triage::counterexample::{counterexample_of_case, counterexample_of_source};
 use crate::triage::explain::explain;
 use crate::triage::replay::replay;
 use std::path::Path;
@@ -75,7 +75,7 @@ pub trait AnyScenario: Commands {
 
     /// Runs a search.
     fn explore(&self, budget: &Budget, progress: &Progress) -> Report {
-        campaign::run(&self.on(budget.narrow.engine.as_ref()), budget, progress)
+        search::run(&self.on(budget.narrow.engine.as_ref()), budget, progress)
     }
 }
 
@@ -116,13 +116,13 @@ pub trait Commands: Send + Sync {
     ///
     /// # Errors
     /// If the case does not run the same way each time.
-    fn exhibit(
+    fn counterexample(
         &self,
         source: CaseSource<'_>,
         narrow: &CaseOptions,
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
-        exhibit_source(&self.on(narrow.engine.as_ref()), source, narrow, effort)
+        counterexample_of_source(&self.on(narrow.engine.as_ref()), source, narrow, effort)
     }
 
     /// Replays a saved case.
@@ -198,11 +198,11 @@ pub fn boxed(scenario: impl Scenario) -> Box<dyn AnyScenario> {
 
 /// Describes a failing case, after shrinking it if `shrinking` is set. Returns `None` if the case
 /// does not fail, or runs differently each time.
-pub fn exhibit<S: Scenario>(
+pub fn counterexample<S: Scenario>(
     scenario: &S,
     case: CaseFor<S>,
     shrinking: bool,
 ) -> Option<Counterexample> {
     let effort = shrinking.then(Effort::default);
-    exhibit_case(Runner::new(&scenario.on(None)), erase(&case), effort.as_ref()).ok()?
+    counterexample_of_case(Runner::new(&scenario.on(None)), erase(&case), effort.as_ref()).ok()?
 }

@@ -12,9 +12,9 @@
 // - `run`: the types that describe one run, such as its scenario, its options and its result
 // - `case`: cases with their types erased, their files, and the `Simulator` that runs them
 // - `generate`: cases from a seed or from a fuzzer's bytes
-// - `search`: strategies that propose the next case
+// - `strategies`: strategies that propose the next case
 // - `shrink`: smaller cases with the same signature
-// - `campaign`: runs seeds: one, many on all cores, or shards on several machines
+// - `search`: runs seeds: one, many on all cores, or shards on several machines
 // - `report`: presents results to people: counterexamples, traces and explanations
 // - `triage`: runs a failure again, to shrink, explain, replay or refit it
 // - `any`: all of the above behind one object-safe trait
@@ -30,7 +30,6 @@
 compile_error!("the feature `real` needs a Unix system: it controls processes with signals");
 
 pub mod any;
-pub mod campaign;
 mod case;
 pub mod engines;
 mod erasure;
@@ -40,11 +39,11 @@ mod report;
 mod run;
 pub mod search;
 pub mod shrink;
+pub mod strategies;
 pub mod subject;
 mod triage;
 
 pub use any::{AnyScenario, Counterexample, Replay, Replayed};
-pub use campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, explore};
 pub use checkers::{Anomaly, Verdict};
 pub use generate::CaseOptions;
 pub use measure::{Metric, Sample, Unit};
@@ -52,7 +51,8 @@ pub use planted::Planted;
 pub use repro::{ReproError, Status};
 pub use run::pending::Pending;
 pub use scenario::{CaseFor, ConfigOf, Expected, OpOf, Run, Scenario, Shape};
-pub use search::Strategy;
+pub use search::{Broken, Budget, Finding, Progress, Report, SeedToken, explore};
+pub use strategies::Strategy;
 
 /// For `#[serde(crate = …)]` in crates that depend on Tribunal alone.
 pub use serde;
@@ -60,19 +60,17 @@ pub use serde;
 // The parts from which the command line and other engines are built.
 pub use {
     any::Rerun,
-    campaign::{
-        Exceptions, Shard, Share, campaign_of, explore_shard, explore_while, merge, seed_of,
-    },
     case::{engine, repro, simulator},
     engine::Engine,
     engines::heap::{Outcome, Record, judge, judge_recorded},
     generate::{case_of_bytes, case_of_seed},
     look::Seen,
-    report::{story, why},
+    report::{trace, why},
     repro::Repro,
     run::{look, measure, planted, scenario},
-    search::Swept,
+    search::{Exceptions, Shard, Share, campaign_of, explore_shard, explore_while, merge, seed_of},
     shrink::{Effort, Shrunk, shrink},
+    strategies::Swept,
     why::Why,
 };
 

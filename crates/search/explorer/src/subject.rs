@@ -11,7 +11,6 @@ pub use crate::triage::removals::{FailingRun, Removal, Variant, Wording};
 pub use crate::triage::replay::MAX_NEIGHBORS;
 
 use crate::any::{AnyScenario, CaseSource, Counterexample, Replay, Rerun};
-use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
 use crate::case::repro::{self, ReproError, parse_any};
 use crate::case::runner::Runner;
 use crate::case::simulator::{AnyCase, Protocol, Simulator};
@@ -19,9 +18,10 @@ use crate::generate::CaseOptions;
 use crate::page::Inside;
 use crate::report::describe::describe_single;
 use crate::report::why::Why;
+use crate::search::{self, Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
 use crate::shrink::Effort;
+use crate::triage::counterexample::{counterexample_of_case, counterexample_of_source};
 use crate::triage::drafts::Drafts;
-use crate::triage::exhibit::{exhibit_case, exhibit_source};
 use crate::triage::refit::refit;
 use crate::triage::replay;
 use checkers::Anomaly;
@@ -321,7 +321,7 @@ impl Subject for OnEngine<'_> {
     }
 
     fn drafts(&self, root: &Path, budget: &Budget) -> Drafts {
-        Drafts::for_campaign(root, &self.name(), budget)
+        Drafts::for_search(root, &self.name(), budget)
     }
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
@@ -362,7 +362,7 @@ impl Subject for OnEngine<'_> {
 #[expect(missing_docs, reason = "those traits document them")]
 impl dyn Simulator + '_ {
     pub fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
-        let single = campaign::run_seed(self, seed, budget)?;
+        let single = search::run_seed(self, seed, budget)?;
         Ok(describe_single(budget.narrow.runner(self), single, &seed.flags(&budget.narrow)))
     }
 
@@ -380,7 +380,7 @@ impl dyn Simulator + '_ {
         let effort = if is_too_slow { None } else { effort };
 
         let source = CaseSource::Finding(finding, report.token(finding));
-        match exhibit_source(self, source, narrow, effort) {
+        match counterexample_of_source(self, source, narrow, effort) {
             // On a nondeterministic engine, a failure that does not repeat is no defect.
             Err(_) if !properties.is_deterministic => Ok(None),
             result => result,
@@ -397,16 +397,16 @@ impl dyn Simulator + '_ {
         effort: &Effort,
     ) -> Result<Option<Counterexample>, Error> {
         let saved = parse_any(self.space(), path, text)?;
-        let exhibit = exhibit_case(Runner::new(self), saved.case, Some(effort));
+        let counterexample = counterexample_of_case(Runner::new(self), saved.case, Some(effort));
         let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
 
         // Keep the saved seed only if the run is unchanged. Otherwise the seed may no longer find
         // the failure.
-        Ok(exhibit.map_err(invalid)?.map(|exhibit| match repro::origin(text) {
-            Some(flags) if repro::hex(exhibit.digest) == saved.digest => {
-                exhibit.with_origin(&flags)
+        Ok(counterexample.map_err(invalid)?.map(|counterexample| match repro::origin(text) {
+            Some(flags) if repro::hex(counterexample.digest) == saved.digest => {
+                counterexample.with_origin(&flags)
             }
-            _ => exhibit,
+            _ => counterexample,
         }))
     }
 

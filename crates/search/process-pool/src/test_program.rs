@@ -364,7 +364,9 @@ impl Cases for TestProgram {
             counters.zip(progress).for_each(|(counter, n)| counter.store(n, Ordering::Relaxed));
         };
         match self.ask(&Request::Shrink(case.clone(), effort.time), &effort.stop, &show)? {
-            Response::Shrunk(exhibit) => Ok(exhibit.map(|exhibit| *exhibit)),
+            Response::Shrunk(counterexample) => {
+                Ok(counterexample.map(|counterexample| *counterexample))
+            }
             _ => Err(self.mismatch()),
         }
     }

@@ -1,4 +1,4 @@
-//! What has started a campaign. That decides where its files go, and which commands it suggests.
+//! What has started a search. That decides where its files go, and which commands it suggests.
 
 use crate::saved::{package, shown};
 use explorer::invocation::Typed;
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
 #[derive(Clone)]
 pub(crate) enum Caller {
-    /// A `#[test]` that explores a scenario. This is its nth campaign, counted from 1.
+    /// A `#[test]` that explores a scenario. This is its nth search, counted from 1.
     Scenario(u32),
     /// A `#[tribunal::test]`, by libtest's name for it. `rerun` is the command that has started it,
     /// if `cargo test` would run other cases.
@@ -73,7 +73,7 @@ impl Caller {
     pub(crate) fn title(&self, name: &str) -> String {
         match self {
             Self::Command(Typed { title: Some(title), .. }) => title.clone(),
-            Self::Command(_) => explorer::story::system_title(&package(), name),
+            Self::Command(_) => explorer::trace::system_title(&package(), name),
             _ => name.to_owned(),
         }
     }

@@ -11,10 +11,10 @@ use crate::report::{Section, json};
 use crate::saved::{Replayed, warn};
 use crate::test::Settings;
 use explorer::Exceptions as _;
-use explorer::campaign::Rank;
 use explorer::page::folder::Folder;
-use explorer::story::plural;
+use explorer::search::Rank;
 use explorer::subject::{Error, Summary};
+use explorer::trace::plural;
 use explorer::verbosity::details;
 use explorer::{Anomaly, Broken, Budget, Field, Replay, Verdict, field, signature};
 use process_pool::test_program::Searched;
@@ -43,7 +43,7 @@ impl Conclusion<'_> {
     /// # Errors
     /// If nothing has failed, but a saved case of a system cannot be read.
     pub(crate) fn report(self) -> Result<Searched, Error> {
-        let Explored { report, exhibit, replayed, caller, contradicted, .. } = self.explored;
+        let Explored { report, counterexample, replayed, caller, contradicted, .. } = self.explored;
         let verdict = self.verdict();
         if let Some(error) = replayed.iter().find_map(|case| case.replay.as_ref().err())
             && self.is_command()
@@ -68,7 +68,8 @@ impl Conclusion<'_> {
             ADVISE.call_once(|| warn(advice));
         }
 
-        let is_unexpected = exhibit.iter().any(|exhibit| !self.is_expected(&exhibit.anomaly));
+        let is_unexpected =
+            counterexample.iter().any(|counterexample| !self.is_expected(&counterexample.anomaly));
         // Ignore an error here: formatting the failure's report saves it again, and shows the
         // error.
         let saved = if is_unexpected { self.explored.save().and_then(Result::ok) } else { None };
@@ -80,9 +81,9 @@ impl Conclusion<'_> {
             json: self.json(&verdict, passes, &failures),
             verdict,
             shard: self.explored.shard.clone(),
-            failure: exhibit.clone().map(|mut exhibit| {
-                exhibit.events.clear();
-                (exhibit, saved)
+            failure: counterexample.clone().map(|mut counterexample| {
+                counterexample.events.clear();
+                (counterexample, saved)
             }),
         })
     }
@@ -380,15 +381,15 @@ impl Conclusion<'_> {
 
     /// Reports the first failure of the search, unless it is a saved case that fails again.
     fn first_finding(&self, saved: Option<String>) -> Option<Reported> {
-        let exhibit = self.explored.new_failure()?;
-        let signature = exhibit.anomaly.signature();
+        let counterexample = self.explored.new_failure()?;
+        let signature = counterexample.anomaly.signature();
 
         let mut section;
-        if self.is_expected(&exhibit.anomaly) {
-            section = Section::of_case(&self.explored.title(exhibit), exhibit);
+        if self.is_expected(&counterexample.anomaly) {
+            section = Section::of_case(&self.explored.title(counterexample), counterexample);
             section.fields.push(field!("expected", "{signature}"));
         } else {
-            section = self.explored.tell(exhibit);
+            section = self.explored.tell(counterexample);
             let expected = self.settings.expected.iter();
             section
                 .fields

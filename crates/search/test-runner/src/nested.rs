@@ -1,6 +1,6 @@
 //! Keeps Tribunal's own kinds of tests out of `tribunal test -- COMMAND`.
 //!
-//! As cargo's runner, that command simulates every test of a package. A test that runs a campaign
+//! As cargo's runner, that command simulates every test of a package. A test that runs a search
 //! cannot do so inside a simulation, and nothing in a list of tests marks it. So it declines as
 //! soon as it starts, and the command line then runs it natively.
 

@@ -121,7 +121,7 @@ impl Replayed {
     }
 
     /// Like [`Self::problem`], with the trace of a run that does not pass.
-    pub(crate) fn problem_with_story(&self) -> Option<String> {
+    pub(crate) fn problem_with_trace(&self) -> Option<String> {
         let problem = self.problem()?;
         Some(match &self.replay {
             Ok(replay) if replay.replayed != explorer::Replayed::Passes => {
@@ -134,7 +134,7 @@ impl Replayed {
 
 /// Replays a saved case, and checks the result against its status.
 fn check_saved(cases: &dyn Cases, path: &Path) -> Result<(), String> {
-    Replayed::new(cases, path, &Caller::Scenario(1), 0).problem_with_story().map_or(Ok(()), Err)
+    Replayed::new(cases, path, &Caller::Scenario(1), 0).problem_with_trace().map_or(Ok(()), Err)
 }
 
 fn on_heap(scenario: &dyn AnyScenario) -> OnEngine<'_> {

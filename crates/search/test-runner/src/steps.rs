@@ -51,8 +51,8 @@ pub fn search(
     let found = unless_abandoned(|| match scope {
         Scope::Whole => Ok(bare(subject.search(budget, progress))),
         Scope::Seed(seed) => subject.rerun(*seed, budget).map(|rerun| Found {
-            passing_trace: rerun.exhibit.is_none().then_some(rerun.story),
-            failure: rerun.exhibit,
+            passing_trace: rerun.counterexample.is_none().then_some(rerun.story),
+            failure: rerun.counterexample,
             ..bare(rerun.report)
         }),
         Scope::Shard(shard) => subject
@@ -64,7 +64,7 @@ pub fn search(
     // A search still reports if its running cases are abandoned. So if the whole search was
     // abandoned, it had not finished a case yet.
     found.unwrap_or_else(|| {
-        let mut report = explorer::campaign::empty_report(&subject.name());
+        let mut report = explorer::search::empty_report(&subject.name());
         report.interrupted = true;
         Ok(bare(report))
     })
@@ -82,7 +82,7 @@ pub struct Failures<'a> {
 
 /// A failure that has run again, and has been saved.
 pub struct SavedFailure {
-    /// The case and its story.
+    /// The case and its trace.
     pub case: Counterexample,
     /// Its file, or that of an earlier case with the same signature.
     pub path: Result<PathBuf, ReproError>,

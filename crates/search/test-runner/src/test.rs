@@ -202,7 +202,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
                     let _gone = host.send(&Response::Shrinking(progress), &[]);
                 };
                 let shrunk = ticking(TICK, report, || cases.shrink(case, effort));
-                shrunk.map(|exhibit| Response::Shrunk(exhibit.map(Box::new)))
+                shrunk.map(|counterexample| Response::Shrunk(counterexample.map(Box::new)))
             }
             Request::Build => unreachable!("a build needs no subject"),
             Request::Refit(case) => cases.refit(case).map(Response::Text),
@@ -286,11 +286,13 @@ fn search(
     // A merge fails only because of its shards.
     let refuse = if let Scope::Merge(_) = plan.scope { Error::Invalid } else { Error::Unsupported };
     let explored = explored::run(subject, plan, &STOP).map_err(refuse)?;
-    let summary = subject.summary(&explored.report, explored.exhibit.as_ref());
+    let summary = subject.summary(&explored.report, explored.counterexample.as_ref());
     let mut searched =
         Conclusion { explored: &explored, settings, budget: &budget, summary }.report()?;
-    if let Some((exhibit, to)) = explored.exhibit.zip(std::env::var_os("TRIBUNAL_EXPORT")) {
-        let case = SavedCase { path: "the failure".into(), text: exhibit.repro };
+    if let Some((counterexample, to)) =
+        explored.counterexample.zip(std::env::var_os("TRIBUNAL_EXPORT"))
+    {
+        let case = SavedCase { path: "the failure".into(), text: counterexample.repro };
         let export = Export { machine: None, crash: None, to: to.into() };
         let exported = unless_abandoned(|| subject.cases().export(&case, &export));
         let exported = exported.unwrap_or(Err(Error::Interrupted));

@@ -55,7 +55,7 @@ impl Outlook {
     }
 }
 
-/// Reports the progress of a test's campaign, and passes on a request to stop.
+/// Reports the progress of a test's search, and passes on a request to stop.
 pub(crate) struct Watch<'a> {
     pub(crate) name: &'a str,
     /// Where failures are saved at once. `None` if the test expects one.

@@ -111,7 +111,7 @@ pub enum Msg<Update> {
 #[serde(crate = "serde", bound = "Update: Data, Edit: Data")]
 pub struct Known<Update, Edit>(NodeId, u32, Update, Option<(RequestId, Edit)>);
 
-// Digests and stories already have the request and the edit.
+// Digests and traces already have the request and the edit.
 impl<Update: Hash, Edit> Hash for Known<Update, Edit> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.0, self.1, &self.2).hash(hasher);

@@ -172,8 +172,13 @@ fn a_log_that_decides_alone_once_it_is_on_disk_holds() {
 #[test]
 fn a_log_that_decides_too_early_is_found_broken() {
     let explored = explore(&primary::<EARLY>(), Budget { first: true, ..Budget::seeds(5_000) });
-    let exhibit = explored.assert_violated();
-    assert!(exhibit.after.1 <= 2, "{:?}\n{}", exhibit.after, exhibit.story.join("\n"));
+    let counterexample = explored.assert_violated();
+    assert!(
+        counterexample.after.1 <= 2,
+        "{:?}\n{}",
+        counterexample.after,
+        counterexample.story.join("\n")
+    );
 }
 
 /// Ordered links stay ordered in every case, including the shrunk one.
@@ -255,12 +260,13 @@ fn a_message_to_no_server_is_named_and_can_be_set_aside() {
 }
 
 #[test]
-fn a_story_has_short_texts_and_no_noise() {
+fn a_trace_has_short_texts_and_no_noise() {
     let scenario = primary::<NEVER>();
-    let exhibit = explorer::any::exhibit(&scenario, calm(&scenario), false).expect("it fails");
-    let story = exhibit.story.join("\n");
-    assert!(story.contains("(leads)") && story.contains("call 0=1"), "{story}");
-    assert!(!story.contains("Has(") && story.matches('⋯').count() == 1, "{story}");
+    let counterexample =
+        explorer::any::counterexample(&scenario, calm(&scenario), false).expect("it fails");
+    let trace = counterexample.story.join("\n");
+    assert!(trace.contains("(leads)") && trace.contains("call 0=1"), "{trace}");
+    assert!(!trace.contains("Has(") && trace.matches('⋯').count() == 1, "{trace}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! A case keeps its bug while it is shrunk, and replays when the crate or the adapter has changed.
 
-use explorer::any::{Commands as _, ReplayOptions, exhibit};
+use explorer::any::{Commands as _, ReplayOptions, counterexample};
 use explorer::{Counterexample, Replayed, case_of_seed};
 use std::path::Path;
 use std::time::Duration;
@@ -90,7 +90,7 @@ fn forgotten() -> Counterexample {
         nodes: vec![Config { batch: 4, cache: true }],
         ..case_of_seed(&scenario, Seed(0), &CaseOptions::default())
     };
-    exhibit(&scenario, case, true).expect("it fails")
+    counterexample(&scenario, case, true).expect("it fails")
 }
 
 #[test]

@@ -84,7 +84,7 @@ async fn read_all(client: Client, _: Ask) -> Result<usize, Failure> {
     Ok(TcpStream::connect(client.server).await?.read_to_end(&mut Vec::new()).await?)
 }
 
-reports!(a_story_has_the_fields_of_json_that_differ, {faults: "none", shrink: true}, {},
+reports!(a_trace_has_the_fields_of_json_that_differ, {faults: "none", shrink: true}, {},
     async |trial: Trial| {
         let machine = trial.node("server");
         let log = machine.folder().join("log");

@@ -1,4 +1,4 @@
-//! Besides random cases, a service's campaign runs workloads on one key.
+//! Besides random cases, a service's search runs workloads on one key.
 
 use super::{failure, named, told};
 use std::io;

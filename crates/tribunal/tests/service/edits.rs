@@ -144,8 +144,8 @@ fn saved_cases_outlive_harmless_edits() {
             println!("{name}, {edit}: needs a similar case: {}", checked.neighbor.is_some());
         }
         let fixed = check("fix").replay;
-        let story = fixed.story.join("\n");
-        assert_ne!(fixed.replayed, Replayed::Reproduces, "{name}: {story}");
-        assert!(story.contains("similar cases did not"), "{name}: {story}");
+        let trace = fixed.story.join("\n");
+        assert_ne!(fixed.replayed, Replayed::Reproduces, "{name}: {trace}");
+        assert!(trace.contains("similar cases did not"), "{name}: {trace}");
     }
 }

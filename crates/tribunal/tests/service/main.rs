@@ -514,8 +514,8 @@ async fn logs_and_fails(trial: Trial) -> Verdict {
 
 #[test]
 #[ignore = "slow"]
-fn logs_appear_in_the_story_and_leave_the_digest_alone() {
-    const NAME: &str = "service::logs_appear_in_the_story_and_leave_the_digest_alone";
+fn logs_appear_in_the_trace_and_leave_the_digest_alone() {
+    const NAME: &str = "service::logs_appear_in_the_trace_and_leave_the_digest_alone";
     if std::env::var_os("TRIBUNAL_SEED").is_some() {
         return println!("{}", failure(&named(NAME), logs_and_fails));
     }

@@ -156,8 +156,8 @@ async fn a_script_can_wait_for_output(trial: Trial) {
 
 #[test]
 #[ignore = "slow"]
-fn a_scripted_failure_has_a_story_and_replays() {
-    let name = "service::scripts::a_scripted_failure_has_a_story_and_replays";
+fn a_scripted_failure_has_a_trace_and_replays() {
+    let name = "service::scripts::a_scripted_failure_has_a_trace_and_replays";
     let test = Attribute { faults: "pause,delay", shrink: true, ..named(name) };
     let body = async |trial: Trial| {
         let (front, back) = relay_and_counter(&trial);

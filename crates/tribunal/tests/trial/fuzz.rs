@@ -165,7 +165,7 @@ fn a_scheduled_find_has_a_seed_that_repeats_it() {
     let seed = &repro::origin(&only_repro(&root).1).expect("an origin")[1];
     assert!(report.contains(&format!("seed {seed}")), "{report}");
     let rerun = scenario.rerun(seed.parse().expect("a seed"), &Budget::seeds(1));
-    assert!(rerun.expect("it runs").exhibit.is_some());
+    assert!(rerun.expect("it runs").counterexample.is_some());
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn the_shortest_inputs_reach_every_kind_of_fault() {
     assert_eq!(fuzzed, *DRAWN.lock().expect("no panic"));
 }
 
-/// The budget of a campaign with one scheduled case.
+/// The budget of a search with one scheduled case.
 fn one_scheduled_case() -> Budget {
     Budget { only: Some(Seed(0x5ced << 48)), ..Budget::seeds(1) }
 }
@@ -328,7 +328,7 @@ fn a_search_with_a_time_budget_saves_every_signature() {
             "{printed}"
         );
         let rerun = scenario.rerun(seed.parse().expect("a seed"), &Budget::seeds(1));
-        let found = rerun.expect("it runs").exhibit.expect("it fails").anomaly;
+        let found = rerun.expect("it runs").counterexample.expect("it fails").anomaly;
         assert!(repro::parse(&scenario, path, &text).expect("a repro").matches(&found));
     }
 }

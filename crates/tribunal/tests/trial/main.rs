@@ -1,4 +1,4 @@
-//! Tests what a failing test produces: a story, a saved case and its replay. The template's
+//! Tests what a failing test produces: a trace, a saved case and its replay. The template's
 //! protocol is tested here too.
 
 extern crate self as protocol;
@@ -142,7 +142,7 @@ fn edit(path: &Path, from: &str, to: &str) {
 }
 
 #[test]
-fn a_failure_is_a_story_and_a_file_that_replays() {
+fn a_failure_is_a_trace_and_a_file_that_replays() {
     explorer::verbosity::enable();
     let (told, saved) = failed("vault");
     // Continuous integration also prints the file, which it would lose.
@@ -299,7 +299,11 @@ fn a_seed_runs_alone() {
     if std::env::var_os("TRIBUNAL_SEED").is_some() {
         let trial =
             tribunal::explore_with(&forgetful("alone"), Budget::seeds(2_000), &folder("alone"));
-        return println!("{} case of {:?}", trial.report.cases, trial.exhibit.map(|one| one.runs));
+        return println!(
+            "{} case of {:?}",
+            trial.report.cases,
+            trial.counterexample.map(|one| one.runs)
+        );
     }
     let run = |seed| rerun("a_seed_runs_alone --nocapture", &[("TRIBUNAL_SEED", seed)]).1;
     let told = run("0x29");

@@ -101,16 +101,16 @@ fn a_time_on_disk_outlives_its_clock() {
     let crashes = [FaultKind::Crash, FaultKind::Restart, FaultKind::PowerLoss];
     with(&crashes).assert_holds();
     let all = [&crashes[..], &[FaultKind::Reboot]].concat();
-    let story = with(&all).assert_violated().story.join("\n");
-    assert!(story.contains("the monotonic clock resets"), "{story}");
+    let trace = with(&all).assert_violated().story.join("\n");
+    assert!(trace.contains("the monotonic clock resets"), "{trace}");
 }
 
 #[test]
 fn the_default_search_finds_the_bug() {
     let explored = explore(&Lending, Budget { first: true, ..Budget::seeds(1_000) });
 
-    let story = explored.assert_violated().story.join("\n");
-    assert!(story.contains("the monotonic clock resets"), "{story}");
+    let trace = explored.assert_violated().story.join("\n");
+    assert!(trace.contains("the monotonic clock resets"), "{trace}");
 }
 
 #[test]

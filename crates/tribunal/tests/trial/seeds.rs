@@ -69,19 +69,20 @@ fn the_token_of_every_strategy_gives_the_same_run() {
         let budget = Budget { strategy, campaign, first: true, ..Budget::seeds(4_000) };
         let report = AnyScenario::explore(&scenario, &budget, &Progress::default());
         let finding = report.findings.first().unwrap_or_else(|| panic!("{strategy:?} missed it"));
-        let exhibit = scenario.exhibit(
+        let counterexample = scenario.counterexample(
             CaseSource::Finding(finding, report.token(finding)),
             &budget.narrow,
             None,
         );
-        let token = exhibit.expect("it repeats").expect("it fails").token().expect("an origin");
+        let token =
+            counterexample.expect("it repeats").expect("it fails").token().expect("an origin");
         assert_eq!(token, report.token(finding));
         let rerun = scenario.rerun(token, &Budget::seeds(1)).expect("a valid token");
-        assert_eq!(rerun.exhibit.expect("it fails").digest, finding.digest, "{token}");
+        assert_eq!(rerun.counterexample.expect("it fails").digest, finding.digest, "{token}");
     }
 }
 
-/// Runs in a child process. Its first campaign must not see the seed that is meant for the second.
+/// Runs in a child process. Its first search must not see the seed that is meant for the second.
 fn child() {
     let root = folder(&format!("child-{}", std::process::id()));
     tribunal::explore_with(&forgetful("first"), Budget::seeds(500), &root).assert_violated();

@@ -85,11 +85,11 @@ fn search_and_shrinking_use_only_values_of_the_strategy() {
         let report = AnyScenario::explore(&Probe::Large, &budget, &Progress::default());
         let effort = Effort::default();
         let source = CaseSource::Finding(&report.findings[0], report.token(&report.findings[0]));
-        let exhibit = Probe::Large.exhibit(source, &budget.narrow, Some(&effort));
-        let exhibit = exhibit.expect("it repeats").expect("it fails");
+        let counterexample = Probe::Large.counterexample(source, &budget.narrow, Some(&effort));
+        let counterexample = counterexample.expect("it repeats").expect("it fails");
         let saved =
-            repro::parse(&Probe::Large, Path::new("case"), &exhibit.repro).expect("a repro");
-        let [call] = &saved.case.calls[..] else { panic!("{}", exhibit.repro) };
+            repro::parse(&Probe::Large, Path::new("case"), &counterexample.repro).expect("a repro");
+        let [call] = &saved.case.calls[..] else { panic!("{}", counterexample.repro) };
         assert!(matches!(call.op[..], [(500_000..600_000, _)]), "{strategy:?}: {:?}", call.op);
         signatures.insert(saved.signature);
     }

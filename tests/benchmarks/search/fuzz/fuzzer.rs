@@ -3,7 +3,7 @@
 
 #![no_main]
 
-use explorer::campaign::fuzz::run_input;
+use explorer::search::fuzz::run_input;
 use std::sync::LazyLock;
 use tribunal::explorer::{AnyScenario, CaseOptions};
 

@@ -76,17 +76,17 @@ fn crash_partition_and_duplicate_request_are_reached_with_effect() {
 #[test]
 #[ignore = "slow"]
 fn a_find_becomes_a_repro_that_replays() {
-    let exhibit = scenario("naive::register_without_write_back");
+    let known_bad = scenario("naive::register_without_write_back");
     let find = corpus(5_000)
-        .find(|bytes| exhibit.fuzz(bytes, &CaseOptions::default()).verdict.is_violated())
+        .find(|bytes| known_bad.fuzz(bytes, &CaseOptions::default()).verdict.is_violated())
         .expect("bytes that show the exhibit's bug");
-    let saved = exhibit.exhibit(
+    let saved = known_bad.counterexample(
         CaseSource::Bytes(&find),
         &CaseOptions::default(),
         Some(&Effort::default()),
     );
     let saved = saved.expect("it repeats").expect("the same bug again");
-    let replay = exhibit
+    let replay = known_bad
         .replay(Path::new("find.toml"), &saved.repro, ReplayOptions::default())
         .expect("its own text");
     assert_eq!(replay.replayed, Replayed::Reproduces);

@@ -1,4 +1,4 @@
-//! Tests two-phase commit and the bank: the cost of fault-free runs, small campaigns, and bugs that
+//! Tests two-phase commit and the bank: the cost of fault-free runs, small searches, and bugs that
 //! must be found.
 
 use crate::{
@@ -164,7 +164,7 @@ fn locks_in_any_order_end_in_deadlock() {
     let report = campaign(&in_any_order(), 100, calm.clone());
     assert_eq!(signatures(&report), ["progress / in doubt"]);
     let small = in_any_order()
-        .exhibit(CaseSource::Seed(report.findings[0].seed), &calm, Some(&Effort::default()))
+        .counterexample(CaseSource::Seed(report.findings[0].seed), &calm, Some(&Effort::default()))
         .expect("it repeats")
         .expect("it fails");
     assert!(small.after.0 <= 3 && small.after.1 == 0, "{:?}", small.after);
@@ -317,7 +317,7 @@ impl Observe for Timid {
 
 #[test]
 fn ac4_what_nobody_stands_against_must_commit() {
-    let timid: BuiltIn<Timid, FreeVotes> = FreeVotes::exhibit("timid", "");
+    let timid: BuiltIn<Timid, FreeVotes> = FreeVotes::counterexample("timid", "");
     let wanted = calm(2, vec![votes(&[Action::Add(1), Action::Add(1)])]);
     assert_eq!(
         judge(&timid, &wanted).verdict.to_string(),

@@ -1,4 +1,4 @@
-//! Tests conditional requests: the cost of fault-free runs, a small campaign, and bugs that must be
+//! Tests conditional requests: the cost of fault-free runs, a small search, and bugs that must be
 //! found.
 
 use crate::{breaks, calls, calm_case, effects, ms, run_ok};

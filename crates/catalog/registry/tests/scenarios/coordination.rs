@@ -1,4 +1,4 @@
-//! Tests coordination: the cost of fault-free runs, a small campaign, and bugs that must be found.
+//! Tests coordination: the cost of fault-free runs, a small search, and bugs that must be found.
 
 use crate::{calls, calm_case, campaign, costs, ms, paid, run_ok, signatures};
 use explorer::CaseOptions;

@@ -1,4 +1,4 @@
-//! Tests data synchronization: the cost of fault-free runs, a small campaign, and bugs that must be
+//! Tests data synchronization: the cost of fault-free runs, a small search, and bugs that must be
 //! found.
 
 use crate::{breaks, calm_case, campaign, costs, finds, ms, paid, run_ok};
@@ -96,8 +96,8 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 fn the_exhibits_are_found_and_made_small() {
     let lost = ["convergence / older version wins", "convergence / acknowledged write lost"];
     breaks(&wall_clock(), 1_000, &lost, (4, 3));
-    for exhibit in [&wall_clock() as &dyn AnyScenario, &lamport()] {
-        breaks(exhibit, 1_000, &["convergence / version lost"], (4, 3));
+    for counterexample in [&wall_clock() as &dyn AnyScenario, &lamport()] {
+        breaks(counterexample, 1_000, &["convergence / version lost"], (4, 3));
     }
     breaks(&lamport(), 1_000, &["convergence / diverged"], (4, 3));
 }

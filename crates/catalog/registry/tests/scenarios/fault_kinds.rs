@@ -2,7 +2,7 @@
 
 use crate::{campaign, scenario};
 use explorer::Exceptions as _;
-use explorer::campaign::fuzz::run_input;
+use explorer::search::fuzz::run_input;
 use explorer::{AnyScenario, Budget, CaseOptions, Outcome};
 use world::Faults;
 

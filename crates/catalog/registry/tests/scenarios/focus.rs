@@ -4,14 +4,14 @@ use explorer::Exceptions as _;
 use explorer::any::CaseSource;
 use explorer::{AnyScenario, Budget, Counterexample, Effort, Expected, Progress};
 
-/// Runs the default focused campaign, within the cases that a run of the whole catalog allows.
+/// Runs the default focused search, within the cases that a run of the whole catalog allows.
 fn shrunk_failure(scenario: &dyn AnyScenario) -> Counterexample {
     let focus = scenario.erased().focus().expect("a focus");
     let budget = Budget { first: true, ..Budget::seeds(5_000) }.focused(focus);
     let report = scenario.explore(&budget, &Progress::default());
     let [finding] = &report.findings[..] else { panic!("{}: no {focus}", scenario.name()) };
     let effort = Effort::default();
-    let found = scenario.exhibit(
+    let found = scenario.counterexample(
         CaseSource::Finding(finding, report.token(finding)),
         &budget.narrow,
         Some(&effort),
@@ -29,7 +29,7 @@ fn exactly_the_naive_protocols_have_a_focus() {
     }
 }
 
-/// The words in a story that tell a flaw from other causes of the same signature.
+/// The words in a trace that tell a flaw from other causes of the same signature.
 const CAUSES: [(&str, &str); 18] = [
     ("cache_double_delete", "FAULT delayed"),
     ("etag_retried", "PreconditionFailed"),
@@ -59,14 +59,14 @@ fn each_naive_protocol_shows_its_flaw() {
         let name = scenario.name();
         let Some(name) = name.strip_prefix("naive::") else { continue };
         let found = shrunk_failure(&*scenario);
-        let story = found.story.join("\n");
-        assert!(found.after.0 <= 4 && found.after.1 <= 2, "{name} is not small:\n{story}");
+        let trace = found.story.join("\n");
+        assert!(found.after.0 <= 4 && found.after.1 <= 2, "{name} is not small:\n{trace}");
         if name.contains("phase_commit") {
-            let writes = story.contains("writes=[(") && !story.contains("writes=[]");
-            assert!(writes, "{name} fails on a transaction that only reads:\n{story}");
+            let writes = trace.contains("writes=[(") && !trace.contains("writes=[]");
+            assert!(writes, "{name} fails on a transaction that only reads:\n{trace}");
         }
         for (_, cause) in causes.extract_if(.., |(protocol, _)| *protocol == name) {
-            assert!(story.contains(cause), "{name}: no {cause:?} in:\n{story}");
+            assert!(trace.contains(cause), "{name}: no {cause:?} in:\n{trace}");
         }
     }
     assert_eq!(causes, []);

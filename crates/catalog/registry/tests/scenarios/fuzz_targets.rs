@@ -5,7 +5,7 @@ mod families;
 
 use explorer::Exceptions as _;
 use explorer::any::boxed;
-use explorer::campaign::fuzz::run_input;
+use explorer::search::fuzz::run_input;
 use explorer::{AnyScenario, Budget, CaseOptions, Outcome};
 use families::{CRASHES, DUPLICATE_REQUESTS, Family, PARTITIONS, correct_protocols};
 use std::ops::Range;

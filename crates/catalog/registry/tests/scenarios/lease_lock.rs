@@ -1,4 +1,4 @@
-//! Tests the lease lock: the cost of fault-free runs, a small campaign, and the scenario's own
+//! Tests the lease lock: the cost of fault-free runs, a small search, and the scenario's own
 //! checks.
 
 use crate::{breaks, calm_case, effects, marked, ms, run, signature};

@@ -1,4 +1,4 @@
-//! Tests exclusive login: the cost of fault-free runs, a small campaign, and bugs that must be
+//! Tests exclusive login: the cost of fault-free runs, a small search, and bugs that must be
 //! found.
 
 use crate::{breaks, calm_case, costs, holds, marked, ms, paid, run, signature};

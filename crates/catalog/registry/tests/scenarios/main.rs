@@ -1,8 +1,8 @@
 //! Tests the built-in scenarios. Most modules measure the cost of fault-free runs in messages and
-//! forced (synced) log writes, run a small campaign that must pass, and check that known bugs are
+//! forced (synced) log writes, run a small search that must pass, and check that known bugs are
 //! found.
 
-/// Defines the tests for correct scenarios: a campaign finds no violation, and it still finds none
+/// Defines the tests for correct scenarios: a search finds no violation, and it still finds none
 /// when messages are handled twice.
 macro_rules! small_campaigns {
     ($($scenario:expr),+) => {
@@ -224,23 +224,23 @@ fn signatures(report: &Report) -> Vec<String> {
     report.findings.iter().map(|finding| finding.anomaly.signature()).collect()
 }
 
-/// Asserts that a campaign of at most `within` cases finds each failure signature in `errors`, and
+/// Asserts that a search of at most `within` cases finds each failure signature in `errors`, and
 /// that each failure shrinks to at most `small.0` operations and `small.1` faults.
 #[track_caller]
-fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
-    let mut report = campaign(exhibit, within / 20, CaseOptions::default());
-    // Most bugs show in the first few cases, so run the full campaign only if the short one missed
+fn breaks(counterexample: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
+    let mut report = campaign(counterexample, within / 20, CaseOptions::default());
+    // Most bugs show in the first few cases, so run the full search only if the short one missed
     // a signature.
     if !errors.iter().all(|error| signatures(&report).iter().any(|found| found == error)) {
-        report = campaign(exhibit, within, CaseOptions::default());
+        report = campaign(counterexample, within, CaseOptions::default());
     }
-    let name = exhibit.name();
+    let name = counterexample.name();
     for error in errors {
         let found = report.findings.iter().find(|found| found.anomaly.signature() == *error);
         let found =
             found.unwrap_or_else(|| panic!("{name}: no {error}: {:?}", signatures(&report)));
-        let left = exhibit
-            .exhibit(
+        let left = counterexample
+            .counterexample(
                 CaseSource::Seed(found.seed),
                 &CaseOptions::default(),
                 Some(&Effort::default()),

@@ -1,4 +1,4 @@
-//! Tests orders: the cost of fault-free runs, small campaigns, and bugs that must be found.
+//! Tests orders: the cost of fault-free runs, small searches, and bugs that must be found.
 
 use crate::{breaks, calm_case, effects, finds, holds_with_few, ms, run_ok};
 use explorer::Scenario;

@@ -1,4 +1,4 @@
-//! Tests orders over two-phase commit: the cost of fault-free runs, a small campaign, and bugs that
+//! Tests orders over two-phase commit: the cost of fault-free runs, a small search, and bugs that
 //! must be found.
 
 use crate::{

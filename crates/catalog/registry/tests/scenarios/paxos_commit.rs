@@ -1,4 +1,4 @@
-//! Tests Paxos Commit: the cost of fault-free runs, a small campaign, and non-blocking progress.
+//! Tests Paxos Commit: the cost of fault-free runs, a small search, and non-blocking progress.
 
 use crate::commit::{forces, sends, votes};
 use crate::{calls, copies_do_no_harm, detects, holds, jittery_case, ms, run_ok};

@@ -1,4 +1,4 @@
-//! Tests the pipeline: the cost of fault-free runs, a small campaign, and bugs that must be found.
+//! Tests the pipeline: the cost of fault-free runs, a small search, and bugs that must be found.
 
 use crate::{breaks, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;

@@ -1,4 +1,4 @@
-//! Tests cached product pages: the cost of fault-free runs, a small campaign, and bugs that must be
+//! Tests cached product pages: the cost of fault-free runs, a small search, and bugs that must be
 //! found.
 
 use crate::{breaks, calls, calm_case, effects, finds, ms, run_ok};

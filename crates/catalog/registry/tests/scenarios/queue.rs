@@ -1,4 +1,4 @@
-//! Tests the queue: the cost of fault-free runs, a small campaign, and bugs that must be found.
+//! Tests the queue: the cost of fault-free runs, a small search, and bugs that must be found.
 
 use crate::{
     breaks, calls, costs, finds, holds_with_few, jittery_case, ms, paid as cost_of, run_ok,

@@ -1,4 +1,4 @@
-//! Tests Raft: the cost of fault-free runs, small campaigns, bugs that must be found, and the
+//! Tests Raft: the cost of fault-free runs, small searches, bugs that must be found, and the
 //! scenario's own checks.
 
 use crate::{

@@ -1,4 +1,4 @@
-//! Tests Redlock: the cost of fault-free runs, a small campaign, and the three ways in which it
+//! Tests Redlock: the cost of fault-free runs, a small search, and the three ways in which it
 //! breaks.
 
 use crate::{breaks, calm_case, costs, holds, marked, ms, paid, run, signature};

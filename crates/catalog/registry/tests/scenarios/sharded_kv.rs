@@ -1,4 +1,4 @@
-//! Tests the sharded store: the cost of fault-free runs, a small campaign, and bugs that must be
+//! Tests the sharded store: the cost of fault-free runs, a small search, and bugs that must be
 //! found.
 
 use crate::{breaks, calls, calm_case, costs, ms, paid, run_ok};

@@ -1,4 +1,4 @@
-//! Tests inventory protocols: the cost of fault-free runs, small campaigns, and bugs that must be
+//! Tests inventory protocols: the cost of fault-free runs, small searches, and bugs that must be
 //! found.
 
 use crate::{breaks, calls, calm_case, effects, holds, ms, run_ok};

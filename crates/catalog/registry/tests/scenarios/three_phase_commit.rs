@@ -1,4 +1,4 @@
-//! Tests three-phase commit: the cost of fault-free runs, and campaigns with and without synchrony.
+//! Tests three-phase commit: the cost of fault-free runs, and searches with and without synchrony.
 
 use crate::commit::{forces, sends, votes};
 use crate::{breaks, calls, campaign, holds, jittery_case, ms, run_ok, signatures};
@@ -143,7 +143,7 @@ fn two_false_suspicions_split_it_and_no_crash() {
     let report = campaign(&asynchronous(), 1_000, CaseOptions::default());
     assert_eq!(signatures(&report), ["commit / AC1 agreement"]);
     let small = asynchronous()
-        .exhibit(
+        .counterexample(
             CaseSource::Seed(report.findings[0].seed),
             &CaseOptions::default(),
             Some(&Effort::default()),

@@ -1,4 +1,4 @@
-//! Tests transactions: the cost of fault-free runs, small campaigns, and the anomalies of snapshot
+//! Tests transactions: the cost of fault-free runs, small searches, and the anomalies of snapshot
 //! isolation.
 
 use crate::{breaks, calls, calm_case, copies_do_no_harm, costs, holds, ms, paid, run_ok};

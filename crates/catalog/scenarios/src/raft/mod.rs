@@ -46,7 +46,7 @@ impl<M> Clone for Rafts<M> {
     }
 }
 
-/// The coverage marks that a Raft campaign must reach.
+/// The coverage marks that a Raft search must reach.
 const MARKS: &[&str] = &[
     "leader changed",
     "vote refused to an older log",

@@ -1,6 +1,6 @@
-//! Reports the failures that a campaign of `tribunal explore` has found.
+//! Reports the failures that a search of `tribunal explore` has found.
 
-use super::{Campaigns, campaign_error};
+use super::{Searches, campaign_error};
 use crate::exit::Failure;
 use crate::report::failure;
 use crate::terminal::progress;
@@ -19,7 +19,7 @@ fn without_focus(mut case: Counterexample) -> Counterexample {
     case
 }
 
-impl Campaigns<'_> {
+impl Searches<'_> {
     /// Saves one case for each signature, and shrinks and prints the first few. Adds those to
     /// `junit`, and returns the first file. `ready` is a failure that need not run again.
     pub(super) fn report_failures(

@@ -1,18 +1,18 @@
-//! Statistics of the campaigns against one planted bug.
+//! Statistics of the searches against one planted bug.
 
 use explorer::Expected;
 use std::time::Duration;
 
-/// The campaigns of one strategy against one bug.
+/// The searches of one strategy against one bug.
 pub(super) struct Measured {
-    /// The number of cases that each successful campaign ran to find the bug, in ascending order.
+    /// The number of cases that each successful search ran to find the bug, in ascending order.
     pub(super) found: Vec<u64>,
     pub(super) campaigns: u32,
-    /// The CPU time of all campaigns together.
+    /// The CPU time of all searches together.
     pub(super) time: Duration,
-    /// The verdict that each campaign should reach.
+    /// The verdict that each search should reach.
     pub(super) expected: Expected,
-    /// Whether every campaign ran to its end without finding a violation.
+    /// Whether every search ran to its end without finding a violation.
     pub(super) holds: bool,
 }
 
@@ -37,13 +37,13 @@ impl SpeedUp {
 }
 
 impl Measured {
-    /// Returns the median number of cases needed to find the bug, or `None` if most campaigns
+    /// Returns the median number of cases needed to find the bug, or `None` if most searches
     /// missed it.
     pub(super) fn median(&self) -> Option<u64> {
         self.found.get((self.campaigns as usize - 1) / 2).copied()
     }
 
-    /// Returns the CPU seconds of all campaigns, divided by the number that found the bug.
+    /// Returns the CPU seconds of all searches, divided by the number that found the bug.
     fn cost(&self) -> Option<f64> {
         (!self.found.is_empty())
             .then(|| self.time.as_secs_f64().max(1e-6) / self.found.len() as f64)
@@ -61,7 +61,7 @@ impl Measured {
         }
     }
 
-    /// Returns the 95 % Wilson interval of the share of campaigns that find the bug, in percent.
+    /// Returns the 95 % Wilson interval of the share of searches that find the bug, in percent.
     pub(super) fn interval(&self) -> (f64, f64) {
         const Z: f64 = 1.96;
         let total = f64::from(self.campaigns);
@@ -77,7 +77,7 @@ impl Measured {
         self.cost().unwrap_or(self.time.as_secs_f64())
     }
 
-    /// Describes the outcome of the campaigns.
+    /// Describes the outcome of the searches.
     pub(super) fn result(&self) -> &'static str {
         match (self.expected, self.found.first(), self.median()) {
             (Expected::Holds, None, _) if self.holds => "holds, as expected",
@@ -89,7 +89,7 @@ impl Measured {
         }
     }
 
-    /// Formats the table cells: the campaigns that found the bug, the cases, and the CPU time.
+    /// Formats the table cells: the searches that found the bug, the cases, and the CPU time.
     pub(super) fn cells(&self) -> [String; 3] {
         let what = match (self.expected, self.median()) {
             (Expected::Violated, Some(1)) => "after 1 case".to_owned(),

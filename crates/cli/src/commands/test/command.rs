@@ -3,14 +3,14 @@
 //! As cargo's runner, this gets every program that cargo starts, whether or not that is a test.
 
 use super::Arguments;
-use super::campaigns::Campaigns;
+use super::searches::Searches;
 use crate::exit::{self, Failure};
 use crate::resolve::command::libtest::{self, Test, has_any};
 use crate::resolve::command::{Program, Subject, cargo};
 use crate::resolve::rebuild;
 use crate::terminal::print::note;
 use explorer::field;
-use explorer::story::plural;
+use explorer::trace::plural;
 use std::ffi::{OsStr, OsString};
 use std::process::Command;
 
@@ -52,7 +52,7 @@ fn run_program(
     }
 
     if let Some(test) = Test::of_nextest(arguments).filter(|_| program.target.is_some()) {
-        return Campaigns::run_only(flags, &test.subject(program));
+        return Searches::run_only(flags, &test.subject(program));
     }
 
     // Merged doctests contain libtest, but ignore their arguments.
@@ -63,8 +63,8 @@ fn run_program(
     }
     if is_libtest {
         let tests = libtest::list(program, arguments, &[])?;
-        let run = |campaigns: &mut Campaigns<'_>| run_each(campaigns, program, arguments, &tests);
-        return Campaigns::during(flags, program, run);
+        let run = |campaigns: &mut Searches<'_>| run_each(campaigns, program, arguments, &tests);
+        return Searches::during(flags, program, run);
     }
 
     // Other arguments have other saved cases, but `cargo test -q` must run the same ones.
@@ -72,12 +72,12 @@ fn run_program(
     if program.target.is_some() {
         arguments.retain(|word| word != "--quiet" && !SHOW_OUTPUT.iter().any(|flag| word == flag));
     }
-    Campaigns::run_only(flags, &Subject { program, arguments, test: None })
+    Searches::run_only(flags, &Subject { program, arguments, test: None })
 }
 
-/// Runs a campaign for each test that libtest's arguments select, and reports as libtest does.
+/// Runs a search for each test that libtest's arguments select, and reports as libtest does.
 fn run_each(
-    campaigns: &mut Campaigns<'_>,
+    campaigns: &mut Searches<'_>,
     program: &Program,
     arguments: &[OsString],
     tests: &[Test],

@@ -2,7 +2,7 @@
 
 use super::links::links;
 use explorer::page::Run;
-use explorer::{Verdict, story};
+use explorer::{Verdict, trace};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -31,7 +31,7 @@ pub(super) fn diagram(run: &Run<'_>) -> String {
     let machines = ends.chain(notes.keys().copied()).map(|at| run.events[at].node);
     let machines: BTreeSet<_> = machines.collect();
     let (clients, servers): (Vec<&NodeId>, Vec<&NodeId>) =
-        machines.iter().partition(|node| node.index() >= story::servers(run.names));
+        machines.iter().partition(|node| node.index() >= trace::servers(run.names));
     for node in clients.into_iter().chain(servers) {
         let _ = writeln!(text, "  participant n{} as {}", node.0, label(name(run, node.index())));
     }
@@ -40,11 +40,11 @@ pub(super) fn diagram(run: &Run<'_>) -> String {
         if let Some(link) = arrows.get(&at) {
             let (from, to) = (&run.events[link.from], &run.events[link.to]);
             let arrow = if link.lost { "--x" } else { "->>" };
-            let caption = label(&story::terse(&from.text));
+            let caption = label(&trace::terse(&from.text));
             let _ = writeln!(text, "  n{}{arrow}n{}: {caption}", from.node.0, to.node.0);
         }
         if let Some(event) = notes.get(&at) {
-            let (at, caption) = (story::time(event.at), label(&story::terse(&event.text)));
+            let (at, caption) = (trace::time(event.at), label(&trace::terse(&event.text)));
             let _ = writeln!(text, "  Note over n{}: {at} {} {caption}", event.node.0, event.what);
         }
     }

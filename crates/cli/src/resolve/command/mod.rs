@@ -1,7 +1,7 @@
 //! The tests of `tribunal test -- COMMAND`, and their names.
 //!
-//! A *subject* is what one *campaign*, a search over many seeds, runs: one test of a Rust test
-//! program, or else the whole command. Saved cases are looked up by the subject's name, so the name
+//! A *subject* is what one search runs: one test of a Rust test program, or else the whole command.
+//! Saved cases are looked up by the subject's name, so the name
 //! contains no path and no build hash:
 //!
 //! | subject | name |
@@ -47,7 +47,7 @@ pub(crate) struct Program {
     pub(crate) target: Option<cargo::Target>,
 }
 
-/// What one campaign runs.
+/// What one search runs.
 pub(crate) struct Subject<'a> {
     pub(crate) program: &'a Program,
     pub(crate) arguments: Vec<OsString>,

@@ -61,7 +61,7 @@ pub struct Survey {
 }
 
 impl Watched {
-    /// Summarizes the run, and finds its meetings by scanning its visits backwards.
+    /// Summarizes the run, and finds its meetings by scanning its hits backwards.
     pub(crate) fn survey(&self, budget: u32) -> Survey {
         let mut survey = Survey {
             paths: self.paths.len() as u32,
@@ -74,8 +74,7 @@ impl Watched {
         // write. Meetings are collected in reverse order too, so the meeting after an access is
         // pushed before the meeting that precedes the access.
         let mut later = BTreeMap::<_, BTreeSet<(u32, bool)>>::new();
-        for Visit { arrival, thread, process, has_rival } in
-            self.visits[self.settled..].iter().rev()
+        for Visit { arrival, thread, process, has_rival } in self.hits[self.settled..].iter().rev()
         {
             let writes = arrival.place.access != Access::Load;
             let users = later.entry((process, arrival.word)).or_default();

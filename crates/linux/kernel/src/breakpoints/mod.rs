@@ -98,8 +98,8 @@ pub(crate) struct Watched {
     /// The number of paths in each crate.
     crates: BTreeMap<String, u32>,
     /// The sites that threads have passed, in order.
-    visits: Vec<Visit>,
-    /// The number of visits before the last preemption.
+    hits: Vec<Visit>,
+    /// The number of hits before the last preemption.
     settled: usize,
 }
 
@@ -128,13 +128,13 @@ impl Watched {
 
     /// Records that a thread executes the instruction at which it was stopped.
     pub(crate) fn pass(&mut self, arrival: Arrival, thread: u32, process: i32, has_rival: bool) {
-        self.visits.push(Visit { arrival, thread, process, has_rival });
+        self.hits.push(Visit { arrival, thread, process, has_rival });
     }
 
     /// Notes a preemption at a site.
     pub(crate) fn stop(&mut self) {
         self.stops += 1;
-        self.settled = self.visits.len();
+        self.settled = self.hits.len();
     }
 }
 

@@ -62,7 +62,7 @@ impl Processes {
         controls.entry(key).or_insert(ran).clone()
     }
 
-    /// Returns why a run that holds has checked nothing, if so. Implements `Traced::unchecked`.
+    /// Returns why a run that holds has checked nothing, if so. Implements `RunResult::unchecked`.
     pub(super) fn why_vacuous(&self, case: &ServiceCase, ran: &Ran) -> Option<String> {
         let request = self.request(case, Course::Planned, Detail::Outcome);
         let (operations, _) = ran.outcome.operations;

@@ -14,7 +14,7 @@ use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, anchors};
 use checkers::Verdict;
 use explorer::Outcome;
-use explorer::simulator::{Brief, Purpose, Scheduled, Snapshots, Traced};
+use explorer::simulator::{Brief, Purpose, RunResult, Scheduled, Snapshots};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -29,7 +29,7 @@ const MAX_DECISIONS: u32 = 1000;
 /// A limit on the scheduler's decisions that no run reaches.
 const ALL_DECISIONS: u32 = u32::MAX;
 
-impl From<Ran> for Traced {
+impl From<Ran> for RunResult {
     fn from(ran: Ran) -> Self {
         let Ran { outcome, record, payloads, insight, evidence, drift, exchanges, horizon, .. } =
             ran;
@@ -76,26 +76,26 @@ impl Processes {
     }
 
     /// Runs and records a case.
-    pub(crate) fn trace(&self, case: &ServiceCase, purpose: Purpose) -> Traced {
+    pub(crate) fn trace(&self, case: &ServiceCase, purpose: Purpose) -> RunResult {
         let variant = || self.run_variant(case, Course::Planned, Detail::Data);
         let has_programs = self.has_programs.load(Ordering::Relaxed);
         let mut ran = match purpose {
             Purpose::Contrast if self.snapshots() == Snapshots::Trusted => {
                 self.run_variant(case, Course::Planned, Detail::Sources)
             }
-            Purpose::Story | Purpose::Search | Purpose::Contrast => self.story(case),
-            Purpose::StoryWithLogs => self.story_with_logs(case),
+            Purpose::Report | Purpose::Search | Purpose::Contrast => self.shown_run(case),
+            Purpose::ReportWithLogs => self.shown_run_with_logs(case),
             Purpose::Shrinking => self.recorded(case, Detail::Data, variant),
             Purpose::Comparing if has_programs => self.run_cold(case, Detail::Calls),
             Purpose::Comparing => self.run_cold(case, Detail::Sources),
         };
-        if !matches!(purpose, Purpose::Story | Purpose::StoryWithLogs) {
+        if !matches!(purpose, Purpose::Report | Purpose::ReportWithLogs) {
             return ran.into();
         }
 
         self.contrast_with_serial(case, &mut ran);
         let unchecked = if self.limits.loud { None } else { self.why_vacuous(case, &ran) };
-        let mut run = Traced { unchecked, ..ran.into() };
+        let mut run = RunResult { unchecked, ..ran.into() };
         run.drift.splice(..0, anchors::lost_anchors(case, &run));
         run.witnesses = anchors::witnesses(case, &run);
         run
@@ -106,10 +106,10 @@ impl Processes {
         &self,
         case: &ServiceCase,
         bounds: Brief,
-    ) -> Option<(Scheduled, Traced)> {
+    ) -> Option<(Scheduled, RunResult)> {
         let course = self.scheduled_course(bounds, ALL_DECISIONS);
         let mut whole = if self.limits.loud && self.shares_starts {
-            // A passing run is reused as the story, so that the machines start only once.
+            // A passing run is reused as the trace, so that the machines start only once.
             let ran = self.run(self.request(case, course, Detail::Sources));
             self.memory().shown = ran.outcome.verdict.holds().then(|| ran.clone());
             ran
@@ -171,7 +171,7 @@ impl Processes {
         case: &ServiceCase,
         bounds: Brief,
         died: Ran,
-    ) -> Option<(Scheduled, Traced)> {
+    ) -> Option<(Scheduled, RunResult)> {
         let mut untried = 0..MAX_DECISIONS;
         let mut longest = None;
         // A death that is not a violation suggests a kill from outside. The whole run will then
@@ -205,7 +205,7 @@ impl Processes {
     }
 
     /// Returns the run that a report shows. A command that shows one case reuses its only run.
-    fn story(&self, case: &ServiceCase) -> Ran {
+    fn shown_run(&self, case: &ServiceCase) -> Ran {
         let shown = self.memory().shown.take();
         let run = || self.run_cold(case, Detail::Sources);
         shown.unwrap_or_else(|| self.recorded(case, Detail::Sources, run))
@@ -213,8 +213,8 @@ impl Processes {
 
     /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,
     /// which can change the run, so the logs are used only if both runs have the same digest.
-    fn story_with_logs(&self, case: &ServiceCase) -> Ran {
-        let mut ran = self.story(case);
+    fn shown_run_with_logs(&self, case: &ServiceCase) -> Ran {
+        let mut ran = self.shown_run(case);
         let Some(mut note) = ran.record.events.first().cloned() else { return ran };
 
         let request = self.request(case, Course::Planned, Detail::Sources);

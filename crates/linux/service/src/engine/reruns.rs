@@ -20,7 +20,7 @@ use crate::protocol::{Attempt, Patience, Ran, Request};
 use crate::scenario::ServiceCase;
 use crate::scenario::config::Config;
 use checkers::Verdict;
-use explorer::campaign::Rank;
+use explorer::search::Rank;
 use world::{FaultKind, Faults};
 
 const REJECTED_REPEAT: &str = "`final` gets its answers only when it is repeated, and a check then \

@@ -1,14 +1,14 @@
-//! Reports a campaign's changes of cluster members, `admin` commands and digests.
+//! Reports a search's changes of cluster members, `admin` commands and digests.
 
 use super::Fact;
-use super::rules::Campaign;
-use explorer::story::plural;
+use super::rules::Searched;
+use explorer::trace::plural;
 use explorer::{Field, field};
 use serde_json::{Value, json};
 
 const COMPARED: Fact = Fact::Digests { are_compared: true };
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns report lines that count the changes of members, the digests and the commands.
     pub(crate) fn cluster_lines(&self) -> Vec<Field> {
         let all = plural(self.report.cases as usize, "case");

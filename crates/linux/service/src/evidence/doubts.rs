@@ -6,11 +6,11 @@
 //!
 //! [`Fact::doubt`] has no wildcard, so a new fact does not compile until it says whether it is one.
 
-use super::rules::{Campaign, Reason};
+use super::rules::{Reason, Searched};
 use super::statics::{self, StaticRole};
 use super::{Count, Evidence, Fact, recovery, strays};
 use crate::test::Rules;
-use explorer::story::plural;
+use explorer::trace::plural;
 use serde::{Deserialize, Serialize};
 
 /// One way in which an operation fails with a reply, which may be healthy, such as "sold out".
@@ -188,7 +188,7 @@ const MAX_REASONS: usize = 5;
 
 const OK_ADVICE: &str = "If a healthy service may answer so, return that as an `Ok` value";
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Iterates over the doubts that no fact has settled, each with its cases.
     fn doubts(&self) -> impl Iterator<Item = (Doubt, Count)> {
         self.totals.facts.iter().filter_map(|(fact, count)| match fact.doubt()? {

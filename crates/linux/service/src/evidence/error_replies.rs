@@ -5,7 +5,7 @@
 //! unknown. A test that has the fault only by default is not expected to use HTTP, but its
 //! pass names each dependency that was out of reach.
 
-use super::rules::{Campaign, Reason};
+use super::rules::{Reason, Searched};
 use super::{Fact, Totals};
 use crate::kinds::is_dependency;
 use serde::{Deserialize, Serialize};
@@ -54,7 +54,7 @@ pub(crate) fn applicable_kinds(kinds: Faults, totals: &Totals) -> Faults {
     }
 }
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns a reason for an unknown verdict if the test lists `error_reply`, and no connection
     /// speaks plain HTTP/1.
     pub(super) fn nothing_to_answer(&self) -> Option<Reason> {

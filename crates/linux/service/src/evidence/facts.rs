@@ -1,6 +1,6 @@
 //! The facts that a case reports besides its verdict and its checks.
 //!
-//! A campaign counts the cases that have each fact. Those counts decide whether it has checked
+//! A search counts the cases that have each fact. Those counts decide whether it has checked
 //! enough, and fill its report.
 //!
 //! - The *sweep* places a fault or a delay at each step of a call: see

@@ -1,6 +1,6 @@
 //! Decides what one case has checked, from what happened in it.
 //!
-//! The run and the body only report [`Event`]s. The rules about a whole campaign are in
+//! The run and the body only report [`Event`]s. The rules about a whole search are in
 //! [`rules`](super::rules).
 
 use super::{Check, Checker, Checks, Evidence, Fact, Hit};

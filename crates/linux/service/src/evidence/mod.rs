@@ -1,12 +1,12 @@
-//! What each case has shown besides its verdict, and the totals of a campaign.
+//! What each case has shown besides its verdict, and the totals of a search.
 //!
 //! A case in which nothing fails may still have checked nothing. So every run returns its
 //! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
-//! whether the campaign holds, `doubts` what follows from observations that no check has judged,
+//! whether the search holds, `doubts` what follows from observations that no check has judged,
 //! and `recovery` whether a system has recovered.
 //!
 //! A *check* is a way in which a wrong result would have failed a case. A *shard* is the part of a
-//! campaign that one process runs, and whose evidence is merged later.
+//! search that one process runs, and whose evidence is merged later.
 
 mod clusters;
 pub(crate) mod doubts;
@@ -26,7 +26,7 @@ pub use facts::{CaseResult, Fact, Variation};
 use checkers::Verdict;
 use explorer::Budget;
 use explorer::Exceptions as _;
-use explorer::campaign::Rank;
+use explorer::search::Rank;
 use explorer::signature::matches_pattern;
 use explorer::simulator::Counted;
 use serde::{Deserialize, Serialize};
@@ -141,7 +141,7 @@ pub(crate) struct Count {
     pub(crate) seed: Seed,
 }
 
-/// The evidence of a campaign's cases.
+/// The evidence of a search's cases.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Totals {
     pub(crate) facts: BTreeMap<Fact, Count>,
@@ -172,7 +172,7 @@ impl Totals {
             }
         }
 
-        // A case without a verdict has checked nothing that the campaign could rely on.
+        // A case without a verdict has checked nothing that the search could rely on.
         if facts.contains(&Fact::Undecided) {
             return;
         }
@@ -224,7 +224,7 @@ impl Totals {
     }
 }
 
-/// Adds up a campaign's evidence in the order of its cases, whichever thread has run them.
+/// Adds up a search's evidence in the order of its cases, whichever thread has run them.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     merging: Mutex<Merging>,
@@ -255,14 +255,14 @@ struct Merging {
     totals: Totals,
     /// The index of the next case to add.
     next: u64,
-    /// Whether the campaign's last case has been added. A shard sets this from the start, so that
+    /// Whether the search's last case has been added. A shard sets this from the start, so that
     /// all its cases stay in `waiting`.
     has_ended: bool,
     /// The cases that have ended, and have not been added.
     waiting: Entries,
 }
 
-/// For each index of a case: its seed, its evidence, and whether the campaign ends with it. The
+/// For each index of a case: its seed, its evidence, and whether the search ends with it. The
 /// results of shards store these tuples as they are.
 pub(crate) type Entries = BTreeMap<u64, (Seed, Evidence, bool)>;
 
@@ -293,7 +293,7 @@ impl Ledger {
         self.restartable.get().cloned().unwrap_or_default()
     }
 
-    /// Notes the failures that the next campaign ignores.
+    /// Notes the failures that the next search ignores.
     pub(crate) fn set_patterns(&self, budget: &Budget) {
         *self.patterns() = budget.patterns().cloned().collect();
     }
@@ -302,7 +302,7 @@ impl Ledger {
         self.patterns.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts a new campaign.
+    /// Starts a new search.
     pub(crate) fn clear(&self) {
         *self.lock() = Merging::default();
     }
@@ -372,7 +372,7 @@ impl Ledger {
             return totals;
         }
 
-        // A stopped campaign has skipped some cases, but those after the gap count too.
+        // A stopped search has skipped some cases, but those after the gap count too.
         for (seed, evidence, is_last) in merging.waiting.values() {
             totals.add(*seed, evidence.clone());
             if *is_last {

@@ -1,13 +1,13 @@
-//! Decides whether a campaign in which no case failed has checked enough to hold.
+//! Decides whether a search in which no case failed has checked enough to hold.
 //!
-//! These rules judge only whole campaigns. A replay, a shrunk case and a saved case keep their own
+//! These rules judge only whole searches. A replay, a shrunk case and a saved case keep their own
 //! verdicts.
 //!
 //! Each rule looks for one way in which a pass would be empty, such as faults that never hit a
 //! call, or results that no checker saw. Its [`Reason`] makes the verdict unknown, and has the
 //! remedy. A test accepts most of them by a name in `allow_unchecked`.
 //!
-//! The rules read the campaign's [`Totals`], which count the cases that have shown each [`Fact`].
+//! The rules read the search's [`Totals`], which count the cases that have shown each [`Fact`].
 //!
 //! - A fault is *drawn* if a case contains it, and *effective* if it has had an effect there.
 //! - A case is *unchecked* if no wrong result could have failed it, as when all its reads time out.
@@ -19,7 +19,7 @@ use super::{Check, Count, Fact, Hit, Totals};
 use crate::kinds::DESTRUCTIVE;
 use crate::test::{Test, Varied};
 use explorer::Report;
-use explorer::story::plural;
+use explorer::trace::plural;
 use std::cmp::Reverse;
 use world::parts::{STOPPING, fault_word, fault_words};
 use world::{FaultKind, Faults, Seed};
@@ -55,10 +55,10 @@ const MUST_HIT: [(FaultKind, u64); 7] = [
     (FaultKind::Cut, 40),
 ];
 
-/// A reason why a campaign's verdict is unknown.
+/// A reason why a search's verdict is unknown.
 pub(crate) struct Reason {
     pub(crate) text: String,
-    /// A case that shows it. Unless the reason is among [`Campaign::reasons_of_case`], it takes
+    /// A case that shows it. Unless the reason is among [`Searched::reasons_of_case`], it takes
     /// many such cases.
     pub(crate) seed: Option<Seed>,
 }
@@ -69,8 +69,8 @@ impl From<String> for Reason {
     }
 }
 
-/// A campaign and its settings.
-pub(crate) struct Campaign<'a> {
+/// A search and its settings.
+pub(crate) struct Searched<'a> {
     pub(crate) report: &'a Report,
     pub(crate) totals: &'a Totals,
     pub(crate) test: &'a Test,
@@ -86,8 +86,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) patterns: Vec<String>,
 }
 
-impl Campaign<'_> {
-    /// Returns every reason why the campaign does not hold, the most basic first.
+impl Searched<'_> {
+    /// Returns every reason why the search does not hold, the most basic first.
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         let mut reasons = self.unsettled_doubts();
         reasons.extend(self.unreachable().map(Reason::from));
@@ -330,7 +330,7 @@ impl Campaign<'_> {
 
     /// Returns whether `cases` are a clear majority of `all`: more than one standard deviation
     /// above half, such as 56 of 100. A script injects the same faults in each case, so with one,
-    /// even a short campaign is enough if all its cases agree.
+    /// even a short search is enough if all its cases agree.
     pub(super) fn is_most(&self, cases: u64, all: u64) -> bool {
         let is_scripted = self.test.has_driver() && self.totals.has(&Fact::ScriptedFault);
         // For `all` tosses of a fair coin, the standard deviation is half the root of `all`.
@@ -395,7 +395,7 @@ impl Campaign<'_> {
         let is_long = report.cases >= RARE_KIND_CASES;
 
         // Decide whether `available_during` should have judged an operation by now. If the test
-        // lists one of its kinds, that takes a long campaign. If it lists only others, more cases
+        // lists one of its kinds, that takes a long search. If it lists only others, more cases
         // cannot help. A test without any faults is exempt, because it is only being tried out.
         let is_overdue = match kinds.only(test.available_kinds()).is_empty() {
             true => !kinds.is_empty() || totals.has(&Fact::ScriptedFault),

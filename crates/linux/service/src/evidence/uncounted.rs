@@ -19,9 +19,9 @@
 //! is calm and resembles no sample. If that is common, the samples have not shown what a success
 //! looks like, and the checker may be missing many of them. So the verdict is unknown.
 
-use super::rules::{Campaign, Reason};
+use super::rules::{Reason, Searched};
 use super::{Count, Fact};
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::{Field, field};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -77,7 +77,7 @@ impl UncountedOutput {
     }
 }
 
-/// The occurrences of one group of outputs in a whole campaign.
+/// The occurrences of one group of outputs in a whole search.
 struct Total<'a> {
     /// The group's example.
     output: &'a UncountedOutput,
@@ -96,7 +96,7 @@ impl Total<'_> {
     }
 }
 
-/// Adds up the uncounted outputs among a campaign's facts by group, the most common first.
+/// Adds up the uncounted outputs among a search's facts by group, the most common first.
 fn add_up(facts: &BTreeMap<Fact, Count>) -> Vec<Total<'_>> {
     let mut totals = BTreeMap::new();
     for (fact, count) in facts {
@@ -116,7 +116,7 @@ fn add_up(facts: &BTreeMap<Fact, Count>) -> Vec<Total<'_>> {
     totals
 }
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns each output that was not counted, the most common first.
     fn uncounted(&self) -> Vec<Total<'_>> {
         add_up(&self.totals.facts)

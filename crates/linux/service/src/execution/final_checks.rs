@@ -31,7 +31,7 @@ use crate::workload::{Failure, Request, Workload};
 use checkers::{Anomaly, Verdict};
 use explorer::Data;
 use explorer::output::one_line;
-use explorer::story::plural;
+use explorer::trace::plural;
 use kernel::{Abandoned, control};
 use std::collections::BTreeSet;
 use std::time::Duration;

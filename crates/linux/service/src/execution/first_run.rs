@@ -11,7 +11,7 @@ use super::run::play;
 use super::secrets::{SECRETS, Secrets};
 use super::solo::SoloTest;
 use super::state::{Body, SharedRun, State};
-use super::story::start_logs::explain_start;
+use super::trace::start_logs::explain_start;
 use crate::evidence::Fact;
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{FirstRun, Service};

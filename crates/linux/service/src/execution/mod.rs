@@ -18,7 +18,7 @@
 //! | 4 | `scheduler` | chooses the calls and faults of a scheduled case while it runs |
 //! | 5 | `faults` | injects the faults, and ends them at the heal |
 //! | 6 | `planning` | decides when faults and calls happen |
-//! | 6 | `story` | records the events, and prepares them for a reader |
+//! | 6 | `trace` | records the events, and prepares them for a reader |
 //! | 7 | `driver` | has the controls for a trial from a `tribunal.toml` |
 //! | 7 | `final_checks` | checks that a Rust test's servers are not stuck |
 //! | 7 | `solo` | runs a test that is its own client |
@@ -39,7 +39,7 @@ mod scheduler;
 mod secrets;
 mod solo;
 mod state;
-mod story;
+mod trace;
 
 pub(crate) use first_run::declare;
 pub(crate) use images::{export_images, image_inputs, import_images};
@@ -56,8 +56,8 @@ pub(crate) use run::run;
 pub use secrets::{hide_secrets, mask_credentials, mask_signature};
 pub(crate) use secrets::{mask_saved_case, masked};
 pub(crate) use state::{Body, SharedRun};
-pub(crate) use story::logs::capture_logs;
 pub(crate) use tokio::time::sleep;
+pub(crate) use trace::logs::capture_logs;
 
 /// Prepares this process to run the cases of a Rust test, whose body these functions run. Call it
 /// while the process's other threads are idle.

@@ -29,7 +29,7 @@ use super::state::export::Export;
 use super::state::liveness::Answers;
 use super::state::order::{Order, SharedOrder};
 use super::state::{Body, SharedRun, State};
-use super::story::stuck;
+use super::trace::stuck;
 use crate::evidence::{Evidence, Fact, Variation};
 use crate::job::{Job, Server};
 use crate::protocol::{Detail, Patience, Ran, Shown};
@@ -183,7 +183,7 @@ fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
         verdict,
         digest: state.trace.digest(),
         ended_at,
-        // A run without steps counts as a halt, and a few of those end the campaign.
+        // A run without steps counts as a halt, and a few of those end the search.
         steps: if state.findings.is_refused() { 0 } else { state.trace.events.len() as u64 },
         deliveries: state.driven.messages.unwrap_or(state.trace.sent),
         operations: (operations.started, operations.succeeded),

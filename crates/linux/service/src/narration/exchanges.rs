@@ -12,8 +12,8 @@
 //!    a wait or misstate the order of events.
 
 use crate::narration::Exchange;
-use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, clip};
-use explorer::story::{servers, time};
+use explorer::trace::parts::{FxHashMap, FxHashSet, Line, Rank, clip};
+use explorer::trace::{servers, time};
 use history::Intent;
 use world::{EventKind, TraceEvent};
 

@@ -8,10 +8,10 @@
 use super::Annotations;
 use super::without_digits;
 use explorer::Record;
-use explorer::story::parts::{
+use explorer::trace::parts::{
     FxHashMap, FxHashSet, Line, Narrator, Rank, has_programs, narrated_events,
 };
-use explorer::story::terse;
+use explorer::trace::terse;
 use node::NodeId;
 use world::{EventKind, Fault, FaultKind, Faults, Origin, Place, TraceEvent};
 

@@ -18,8 +18,8 @@ pub(crate) use annotations::{Annotations, Exchange, Meaning};
 pub(crate) use why::explain;
 
 use explorer::Record;
-use explorer::story::parts::{Layout, Line, MAX_LOGS, has_programs, log_events, shorten};
-use explorer::story::{MOST_LINES, Trace};
+use explorer::trace::parts::{Layout, Line, MAX_LOGS, has_programs, log_events, shorten};
+use explorer::trace::{MOST_LINES, Trace};
 use std::collections::BTreeSet;
 use world::{EventKind, Fault, TraceEvent};
 

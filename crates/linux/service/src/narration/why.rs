@@ -5,8 +5,8 @@
 
 use super::certainty::{Branch, Continuations};
 use explorer::Why;
-use explorer::story::parts::{clip, time};
 use explorer::subject::{FailingRun, Removal, Wording};
+use explorer::trace::parts::{clip, time};
 use explorer::why::Nearest;
 use world::{Edge, EventKind, Fault, Origin, Place, TraceEvent};
 

@@ -3,9 +3,9 @@
 //! A case is *unchecked* if it has passed without a result that could have been wrong, as when no
 //! operation succeeded after its last fault.
 
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::evidence::{Check, Count, Fact, Hit};
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::verbosity::details;
 use explorer::{Field, field};
 use world::parts::fault_word;
@@ -19,7 +19,7 @@ pub(super) struct UncheckedFault {
     pub(super) cases: u64,
 }
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns report lines that say what the cases have checked, and what they have not.
     pub(crate) fn checked(&self) -> Vec<Field> {
         let mut lines = Vec::from_iter(self.checks_line());

@@ -4,19 +4,19 @@
 //! replicated system need one, so a report says whether the search has reached any.
 
 use crate::evidence::Fact;
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::kinds::AIMED_KINDS;
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::{Field, field};
 
-/// The failovers of a campaign.
+/// The failovers of a search.
 pub(super) struct Failovers {
     /// The number of cases that have had one.
     pub(super) cases: u64,
     pub(super) longest_ms: u64,
 }
 
-impl Campaign<'_> {
+impl Searched<'_> {
     pub(super) fn failovers(&self) -> Failovers {
         let mut failovers = Failovers { cases: 0, longest_ms: 0 };
         for (fact, count) in &self.totals.facts {

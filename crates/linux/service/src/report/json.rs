@@ -6,11 +6,11 @@
 use super::checked::UncheckedFault;
 use super::failovers::Failovers;
 use crate::evidence::Fact;
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use explorer::Field;
 use serde_json::{Value, json};
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns what [`Self::checked`] and [`Self::untested`] say, as JSON.
     pub(crate) fn json(&self) -> Value {
         let totals = self.totals;

@@ -5,7 +5,7 @@
 //! one.
 
 use super::not_exercised;
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::evidence::{Fact, Variation};
 use crate::scenario::vary::Varied;
 use explorer::output::one_line;
@@ -13,7 +13,7 @@ use explorer::{Field, field};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns each value of a setting once, with the number of its cases.
     fn value_counts<'a>(&self, Varied { name, values }: &'a Varied) -> Vec<(&'a str, u64)> {
         let mut seen = BTreeSet::new();

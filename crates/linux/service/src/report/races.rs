@@ -5,16 +5,16 @@
 
 use super::not_exercised;
 use crate::evidence::Fact;
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::execution;
 use crate::kinds::UNTESTED_RACES;
 use crate::scenario::races::{Coverage, HITS};
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::{Field, field};
 use serde_json::{Value, json};
 use world::FaultKind;
 
-/// What a campaign's breakpoints have seen.
+/// What a search's breakpoints have seen.
 struct BreakpointTotals {
     /// The number of cases that have passed any.
     cases: u64,
@@ -22,7 +22,7 @@ struct BreakpointTotals {
     places: u32,
 }
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns `None` if no case has passed a breakpoint.
     fn breakpoints(&self) -> Option<BreakpointTotals> {
         let mut totals = None;

@@ -4,12 +4,12 @@
 //! A *mask* leaves a value out of that comparison, such as a timestamp. It could hide a bug, so a
 //! pass always lists the masks, and the results only on request.
 
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::evidence::{Count, Fact};
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::{Field, field};
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns the lines with the results of the serial runs.
     pub(super) fn serial_results(&self) -> Vec<Field> {
         let mut lines = Vec::new();

@@ -1,16 +1,16 @@
 //! The lines of a report that say what a search has tried: its cases, faults, marks and cost.
 
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::evidence::{Count, Fact};
 use crate::kinds::LATENCY;
 use crate::scenario::sweep::Size;
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::verbosity::is_verbose;
 use explorer::{Field, field};
 use world::FaultKind;
 use world::parts::fault_word;
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns the number of cases that were not skipped.
     pub(crate) fn cases_run(&self) -> u64 {
         self.report.cases - self.totals.cases(&Fact::Skipped)

@@ -5,7 +5,7 @@
 
 use super::not_exercised;
 use crate::evidence::Fact;
-use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
+use crate::evidence::rules::{NETWORK_FAULTS, NO_TRAFFIC, Searched};
 use crate::execution;
 use crate::kinds::{ALL_KINDS, REPEATS, UNTESTED_CORRUPTION, UNTESTED_DIRECTORY_ORDER};
 use explorer::verbosity::details;
@@ -16,8 +16,8 @@ use world::{FaultKind, Faults};
 const NO_REPEATS: &str = "duplicates: no request was repeated. If your server takes a key, use \
     `trial.requests`, with the default faults or `retry`";
 
-impl Campaign<'_> {
-    /// Returns report lines that list what a campaign has not tested.
+impl Searched<'_> {
+    /// Returns report lines that list what a search has not tested.
     pub(crate) fn untested(&self) -> Vec<Field> {
         let mut lines = self.missed_lines();
         lines.extend(details(self.unlisted_kinds_line()));

@@ -2,11 +2,11 @@
 //! which the test allows. Each says what to change. Anything that could hide a violation is a
 //! [doubt](crate::evidence::doubts) instead.
 
-use crate::evidence::rules::Campaign;
+use crate::evidence::rules::Searched;
 use crate::evidence::{Count, Fact};
-use explorer::story::plural;
+use explorer::trace::plural;
 
-impl Campaign<'_> {
+impl Searched<'_> {
     /// Returns the warnings about mistakes that may have weakened the test.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();

@@ -1,10 +1,10 @@
-//! What a trace event means to the shrinker, the scheduler and the story, as opposed to a reader.
+//! What a trace event means to the shrinker, the scheduler and the narration.
 
 use super::anchors::Insight;
 use super::config::{Firing, LostWrite, Preemption};
 use crate::evidence::Evidence;
 use crate::narration::{Annotations, Meaning};
-use explorer::simulator::Traced;
+use explorer::simulator::RunResult;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use world::TraceEvent;
@@ -17,13 +17,13 @@ pub(crate) enum EventData {
     Preempt(Preemption),
     Buggify(Firing),
     LostWrite(LostWrite),
-    Story(Meaning),
+    Meaning(Meaning),
 }
 
 /// The payloads of a run's events, by their indices.
 pub(crate) type Payloads = BTreeMap<usize, EventData>;
 
-/// The contents of [`Traced::data`].
+/// The contents of [`RunResult::data`].
 #[derive(Default)]
 pub(crate) struct RunData {
     pub(crate) payloads: Payloads,
@@ -34,7 +34,7 @@ pub(crate) struct RunData {
 
 impl EventData {
     /// Iterates over the events of a run, each with its payload.
-    pub(crate) fn of(run: &Traced) -> impl Iterator<Item = (&TraceEvent, Option<&Self>)> {
+    pub(crate) fn of(run: &RunResult) -> impl Iterator<Item = (&TraceEvent, Option<&Self>)> {
         let payloads = run.data.downcast_ref::<RunData>().map(|data| &data.payloads);
         let events = run.record.events.iter().enumerate();
         events.map(move |(index, event)| (event, payloads.and_then(|all| all.get(&index))))
@@ -43,7 +43,7 @@ impl EventData {
     pub(crate) fn meaning(&self) -> Option<Meaning> {
         match self {
             Self::Preempt(_) => Some(Meaning::Preemption),
-            Self::Story(meaning) => Some(*meaning),
+            Self::Meaning(meaning) => Some(*meaning),
             Self::Syscall(_) | Self::Buggify(_) | Self::LostWrite(_) => None,
         }
     }

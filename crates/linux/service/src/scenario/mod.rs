@@ -6,6 +6,7 @@
 pub(crate) mod anchors;
 pub(crate) mod config;
 pub(crate) mod event;
+pub(crate) mod failover_runs;
 pub(crate) mod faults;
 mod fit;
 pub(crate) mod places;
@@ -20,7 +21,6 @@ mod spared;
 pub(crate) mod starts;
 pub mod sweep;
 pub(crate) mod timing;
-pub(crate) mod tours;
 pub(crate) mod variations;
 pub(crate) mod vary;
 
@@ -33,7 +33,7 @@ use crate::kinds::{AIMED_KINDS, NAME_FAULTS};
 use crate::test::Test;
 use crate::workload::Workload;
 use checkers::Anomaly;
-use explorer::simulator::{Brief, Traced};
+use explorer::simulator::{Brief, RunResult};
 use explorer::{Data, Expected};
 use node::NodeId;
 use std::collections::BTreeSet;
@@ -115,16 +115,16 @@ pub struct Service {
     pub gaps: Vec<String>,
     /// The maximum number of calls in a case.
     pub calls: u16,
-    /// The verdict that the campaign should reach.
+    /// The verdict that the search should reach.
     pub expected: Expected,
     /// Whether a node is started with `Machine::run`.
     pub runs_programs: bool,
     /// Whether that program is a Rust test, whose first thread only waits for the others.
     pub runs_libtest: bool,
     pub(crate) first_run: FirstRun,
-    /// The evidence of the current campaign, which the engine adds to.
+    /// The evidence of the current search, which the engine adds to.
     pub(crate) ledger: Arc<Ledger>,
-    /// The planned cases that a campaign mixes with its random ones.
+    /// The planned cases that a search mixes with its random ones.
     pub sweep: Option<Box<dyn sweep::Sweep>>,
     /// The planned schedules that a test without machines mixes with its random cases.
     pub(crate) plan: Option<races::Plan>,
@@ -255,8 +255,8 @@ impl Service {
         // Unpaced clients would not wait for the scheduler's calls.
         let is_unpaced = is_program && case.settings.unpaced;
 
-        let aims_own = tours::is_tour(case, &self.test)
-            && (brief.kinds.has(FaultKind::BitRot) || case.faults.iter().any(tours::aims));
+        let aims_own = failover_runs::is_failover_run(case, &self.test)
+            && (brief.kinds.has(FaultKind::BitRot) || case.faults.iter().any(failover_runs::aims));
 
         brief.calls >= MIN_SCHEDULED_CALLS
             && !is_unpaced
@@ -271,7 +271,11 @@ impl Service {
     }
 
     /// Returns variants of a saved case that may still reach its bug, although its `run` passes.
-    pub(crate) fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
+    pub(crate) fn neighbors(
+        &self,
+        case: &ServiceCase,
+        run: &RunResult,
+    ) -> Vec<(String, ServiceCase)> {
         let mut steps = self.other_steps(case);
         steps.truncate(anchors::MAX_WITHOUT_PREEMPTIONS);
         if !steps.is_empty() {

@@ -6,7 +6,7 @@
 
 use super::ServiceCase;
 use super::event::EventData;
-use explorer::simulator::Traced;
+use explorer::simulator::RunResult;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::Syscall;
@@ -102,7 +102,7 @@ fn draw_place(
 /// Returns places for a fault at the node's system calls just before and just after
 /// `events[index]`. A trace omits failed system calls, so a place's count can be wrong. That is
 /// harmless, because the shrinker tests each place.
-pub(crate) fn near(run: &Traced, index: usize) -> Vec<Place> {
+pub(crate) fn near(run: &RunResult, index: usize) -> Vec<Place> {
     let (events, node) = (&run.record.events, run.record.events[index].node);
     let own = |(event, data): (&TraceEvent, Option<&EventData>)| match data {
         Some(EventData::Syscall(call)) if event.node == node => Some(*call),

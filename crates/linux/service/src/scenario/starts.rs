@@ -24,7 +24,7 @@ const OWN_START_ONE_IN: u64 = 16;
 /// The length of the cycle of consecutive seeds to which the next two constants refer.
 const CYCLE: u64 = 16;
 /// In each cycle, this many cases at the beginning are exempt from [`OWN_START_ONE_IN`]. A short
-/// campaign then boots its machines only once after the first run.
+/// search then boots its machines only once after the first run.
 const SHARING_CASES: u64 = 4;
 /// In each cycle, these cases are eager. They are not the first ones, because they run and shrink
 /// without snapshots.
@@ -97,7 +97,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     case.settings.start = with_seed(Some(seed), service);
 }
 
-/// Returns the start of the sweep, which is also the first of a system's default campaign.
+/// Returns the start of the sweep, which is also the first of a system's default search.
 pub(crate) fn usual(service: &Service) -> Option<Start> {
     with_seed(Some(explorer::first_batch(explorer::campaign_of("tribunal.toml"))), service)
 }

@@ -33,7 +33,7 @@ const FIRST_SEED: u64 = 0x57e9 << 48;
 /// How many seeds are reserved for the plan.
 const MAX_CASES: u64 = 1 << 24;
 
-/// A plan of cases, which a campaign mixes with its random ones.
+/// A plan of cases, which a search mixes with its random ones.
 pub trait Sweep: Send + Sync {
     /// Returns the size of the plan.
     fn size(&self, service: &Service) -> Size;
@@ -42,7 +42,7 @@ pub trait Sweep: Send + Sync {
     /// pass. The list is empty if no plan has been needed yet.
     fn unswept(&self) -> &[String];
 
-    /// Returns the seed of a campaign's case, if that case is from the plan.
+    /// Returns the seed of a search's case, if that case is from the plan.
     ///
     /// # Errors
     /// Otherwise returns the case's index among the random ones.
@@ -56,7 +56,7 @@ pub trait Sweep: Send + Sync {
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase>;
 
     /// Returns the number of cases to run if a budget has `seeds`. With 0, the sweep chooses.
-    fn campaign_length(&self, _: &Service, seeds: u64) -> u64 {
+    fn search_length(&self, _: &Service, seeds: u64) -> u64 {
         seeds
     }
 
@@ -69,23 +69,23 @@ pub trait Sweep: Send + Sync {
     /// Changes a random case to suit the plan.
     fn adapt(&self, _: &Service, _: &mut ServiceCase) {}
 
-    /// Reports on a campaign, if the usual line about the sweep is not enough.
+    /// Reports on a search, if the usual line about the sweep is not enough.
     fn account(&self, _: &Service, _: &Tallies) -> Option<Account> {
         None
     }
 }
 
-/// A sweep's own report on a campaign.
+/// A sweep's own report on a search.
 pub struct Account {
     /// The lines to print.
     pub lines: Vec<explorer::Field>,
-    /// The reasons why the campaign does not hold, even if every case does.
+    /// The reasons why the search does not hold, even if every case does.
     pub problems: Vec<String>,
     /// The report as JSON.
     pub json: serde_json::Value,
 }
 
-/// The counts of a campaign's cases, by category.
+/// The counts of a search's cases, by category.
 pub struct Tallies {
     /// The total number of cases.
     pub cases: u64,
@@ -125,7 +125,7 @@ impl Tallies {
 pub struct Size {
     /// The number of its cases.
     pub cases: u64,
-    /// The length of the shortest campaign that runs them all.
+    /// The length of the shortest search that runs them all.
     pub seeds: u64,
 }
 

@@ -7,10 +7,10 @@ use crate::narration;
 use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, places, shrink};
 use explorer::simulator::{
-    AnyCase, Brief, Candidates, CaseSpace, Cost, Counted, Pass, Properties, Scheduled, Simulator,
-    Traced, Watch, erase, typed,
+    AnyCase, Brief, Candidates, CaseSpace, Cost, Counted, Pass, Properties, RunResult, Scheduled,
+    Simulator, Watch, erase, typed,
 };
-use explorer::story::Trace;
+use explorer::trace::Trace;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -36,7 +36,7 @@ impl Simulator for Trials<'_> {
         }
     }
 
-    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced {
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> RunResult {
         match watch.record {
             true => self.engine.trace(&typed(case), watch.purpose),
             false => self.engine.judge(&typed(case), watch.purpose).into(),
@@ -57,7 +57,7 @@ impl Simulator for Trials<'_> {
         self.service.planned_case(seed).as_ref().map(erase)
     }
 
-    fn schedule(&self, case: &AnyCase, brief: Brief) -> Option<(Scheduled, Traced)> {
+    fn schedule(&self, case: &AnyCase, brief: Brief) -> Option<(Scheduled, RunResult)> {
         let case = Some(typed(case)).filter(|case| self.service.suits_scheduler(case, brief))?;
         self.engine.schedule(&case, brief)
     }
@@ -79,11 +79,11 @@ impl Simulator for Trials<'_> {
         shrink::run(self.service, pass, typed(case), candidates);
     }
 
-    fn places_near(&self, run: &Traced, index: usize) -> Option<Vec<Place>> {
+    fn places_near(&self, run: &RunResult, index: usize) -> Option<Vec<Place>> {
         Some(places::near(run, index))
     }
 
-    fn narrate(&self, run: &Traced, case: &AnyCase) -> Option<Trace> {
+    fn narrate(&self, run: &RunResult, case: &AnyCase) -> Option<Trace> {
         let RunData { annotations, .. } = run.data.downcast_ref()?;
         let names = self.space().machine_names(case);
         Some(narration::trace(&run.record, annotations, &case.faults, &names))
@@ -97,7 +97,7 @@ impl Simulator for Trials<'_> {
         self.engine.inputs(&typed(case))
     }
 
-    fn neighbors(&self, case: &AnyCase, run: &Traced) -> Vec<(String, AnyCase)> {
+    fn neighbors(&self, case: &AnyCase, run: &RunResult) -> Vec<(String, AnyCase)> {
         erase_all(self.service.neighbors(&typed(case), run))
     }
 

@@ -1,4 +1,4 @@
-//! Assembles the summary of a campaign from the parts that [`report`] formats.
+//! Assembles the summary of a search from the parts that [`report`] formats.
 //!
 //! The lines come in this order: notes on a failure, what the search has tried and checked, the
 //! warnings, and what it has not tested. After a failure, most of those are left out.
@@ -6,7 +6,7 @@
 use super::Trials;
 use crate::advice;
 use crate::evidence::Fact;
-use crate::evidence::rules::{Campaign, Reason};
+use crate::evidence::rules::{Reason, Searched};
 use crate::execution::{self, IS_OPTIMIZED};
 use crate::report;
 use crate::scenario::races::Coverage;
@@ -21,7 +21,7 @@ use world::Seed;
 /// A shrunk case with at most this many calls needs no note on how to shrink it further.
 const FEW_CALLS: usize = 2;
 
-/// What a campaign has run of the cases that are planned instead of random.
+/// What a search has run of the cases that are planned instead of random.
 struct Planned {
     /// The sweep's own report, which only a journey has.
     account: Option<Account>,
@@ -53,33 +53,33 @@ fn mask_json(value: &mut Value) {
 }
 
 impl Trials<'_> {
-    /// Returns the summary of a campaign, given the `failure` that its report shows.
+    /// Returns the summary of a search, given the `failure` that its report shows.
     pub(super) fn summarize(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
         let service = self.service;
         let totals = self.totals();
-        let campaign = self.campaign(report, &totals);
-        let planned = self.planned(&campaign);
+        let searched = self.searched(report, &totals);
+        let planned = self.planned(&searched);
         let is_alone = service.has_only_tester();
 
         let mut lines = Vec::new();
         if let Some(failure) = failure {
             lines.extend(self.notes_on(failure).iter().map(|note| field!("note", "{note}")));
         }
-        lines.extend(self.search_lines(&campaign, &planned));
+        lines.extend(self.search_lines(&searched, &planned));
 
-        let warnings = self.warnings(&campaign);
+        let warnings = self.warnings(&searched);
         lines.extend(warnings.iter().map(|warning| field!("warning", "{warning}")));
 
         if report.findings.is_empty() {
             if !is_alone {
-                lines.extend(campaign.untested());
+                lines.extend(searched.untested());
             }
-            lines.extend(campaign.untested_probes());
+            lines.extend(searched.untested_probes());
         }
 
         let mut gaps = service.gaps.clone();
-        gaps.extend(campaign.undelivered());
-        gaps.extend(campaign.unanswerable_links(service.faults));
+        gaps.extend(searched.undelivered());
+        gaps.extend(searched.unanswerable_links(service.faults));
 
         // A program's own code takes most of its time, so optimizing the harness would not help.
         let runs_closures = !service.runs_programs && !service.test.has_driver();
@@ -89,32 +89,32 @@ impl Trials<'_> {
         Summary {
             gaps: gaps.iter().map(|gap| field!("unreached", "{gap}")).collect(),
             lines,
-            limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
+            limits: if is_alone { searched.untested_alone() } else { searched.limits() },
             warnings: if report.expected == Expected::Holds { warnings } else { Vec::new() },
             build_advice,
             unmatched: planned
                 .sweep
-                .map(|size| campaign.unmatched_entries(size.cases))
+                .map(|size| searched.unmatched_entries(size.cases))
                 .unwrap_or_default(),
-            seed: undecided_seed(&campaign).map(SeedToken::from),
-            example: seed_of(&campaign, campaign.reasons()).map(SeedToken::from),
+            seed: undecided_seed(&searched).map(SeedToken::from),
+            example: seed_of(&searched, searched.reasons()).map(SeedToken::from),
             first_run: service.first_run.failures.clone(),
-            evidence: Some(evidence_json(&campaign, planned, gaps)),
+            evidence: Some(evidence_json(&searched, planned, gaps)),
         }
     }
 
-    fn planned(&self, campaign: &Campaign<'_>) -> Planned {
-        let account = self.account(campaign.report, campaign.totals);
-        let has_swept = campaign.totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
+    fn planned(&self, searched: &Searched<'_>) -> Planned {
+        let account = self.account(searched.report, searched.totals);
+        let has_swept = searched.totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
         let sweep = match &self.service.sweep {
             Some(sweep) if has_swept && account.is_none() => Some(sweep.size(self.service)),
             _ => None,
         };
-        Planned { account, sweep, schedules: self.plan_coverage(campaign.report) }
+        Planned { account, sweep, schedules: self.plan_coverage(searched.report) }
     }
 
-    /// Returns how much of the test's plan a campaign has covered. Returns `None` unless the
-    /// campaign has run several cases to its end, and all of them have passed.
+    /// Returns how much of the test's plan a search has covered. Returns `None` unless the
+    /// search has run several cases to its end, and all of them have passed.
     fn plan_coverage(&self, report: &Report) -> Option<Coverage> {
         let plan = self.service.plan.as_ref()?;
         let is_whole = report.findings.is_empty() && report.known.is_empty() && report.unknown == 0;
@@ -139,15 +139,15 @@ impl Trials<'_> {
     }
 
     /// Returns the lines that say what the search has tried and checked.
-    fn search_lines(&self, campaign: &Campaign<'_>, planned: &Planned) -> Vec<Field> {
-        let report = campaign.report;
+    fn search_lines(&self, searched: &Searched<'_>, planned: &Planned) -> Vec<Field> {
+        let report = searched.report;
         // After a failure, it matters little what else the search has covered.
         let shows_coverage = report.findings.is_empty() || is_verbose();
 
         let mut lines = Vec::new();
         if shows_coverage {
             let is_alone = self.service.has_only_tester();
-            lines.push(if is_alone { campaign.tried_alone() } else { campaign.tried() });
+            lines.push(if is_alone { searched.tried_alone() } else { searched.tried() });
             // A single seed says nothing about a journey's other writes.
             if report.cases > 1
                 && let Some(account) = &planned.account
@@ -157,9 +157,9 @@ impl Trials<'_> {
         }
 
         if report.findings.is_empty() {
-            lines.extend(planned.sweep.map(|size| campaign.swept(size)));
-            lines.extend(campaign.races(planned.schedules));
-            lines.extend(campaign.checked());
+            lines.extend(planned.sweep.map(|size| searched.swept(size)));
+            lines.extend(searched.races(planned.schedules));
+            lines.extend(searched.checked());
             if self.service.shares_starts() && report.cases < RERUN_EVERY {
                 lines.push(field!(
                     "note",
@@ -169,12 +169,12 @@ impl Trials<'_> {
         }
 
         if shows_coverage {
-            lines.extend(campaign.settings());
-            lines.extend(campaign.invariants());
-            lines.extend(campaign.coverage());
+            lines.extend(searched.settings());
+            lines.extend(searched.invariants());
+            lines.extend(searched.coverage());
         }
 
-        lines.extend(campaign.test.notes.iter().map(|note| field!("note", "{note}")));
+        lines.extend(searched.test.notes.iter().map(|note| field!("note", "{note}")));
         if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
             lines
                 .push(field!("verified", "{runs} runs from snapshots, by running each again cold"));
@@ -182,11 +182,11 @@ impl Trials<'_> {
         lines
     }
 
-    fn warnings(&self, campaign: &Campaign<'_>) -> Vec<String> {
-        let mut warnings = campaign.warnings();
-        warnings.extend(campaign.undeclared_settings());
+    fn warnings(&self, searched: &Searched<'_>) -> Vec<String> {
+        let mut warnings = searched.warnings();
+        warnings.extend(searched.undeclared_settings());
         warnings.extend(self.service.ledger.warning());
-        if campaign.report.findings.is_empty() {
+        if searched.report.findings.is_empty() {
             warnings.extend(self.service.sweep_warnings());
         }
         warnings
@@ -194,27 +194,27 @@ impl Trials<'_> {
 }
 
 /// Returns the seed of a case that is unknown by itself.
-fn undecided_seed(campaign: &Campaign<'_>) -> Option<Seed> {
-    let undecided = campaign.totals.facts.get(&Fact::Undecided).map(|count| count.seed);
-    undecided.or_else(|| seed_of(campaign, campaign.reasons_of_case()))
+fn undecided_seed(searched: &Searched<'_>) -> Option<Seed> {
+    let undecided = searched.totals.facts.get(&Fact::Undecided).map(|count| count.seed);
+    undecided.or_else(|| seed_of(searched, searched.reasons_of_case()))
 }
 
 /// Returns the seed of the first of these reasons that the report gives.
-fn seed_of(campaign: &Campaign<'_>, reasons: Vec<Reason>) -> Option<Seed> {
-    let is_shown = |reason: &Reason| campaign.report.vacuous.contains(&reason.text);
+fn seed_of(searched: &Searched<'_>, reasons: Vec<Reason>) -> Option<Seed> {
+    let is_shown = |reason: &Reason| searched.report.vacuous.contains(&reason.text);
     reasons.into_iter().filter(is_shown).find_map(|reason| reason.seed)
 }
 
 /// Returns the object `evidence` of the report in JSON. `gaps` says what no fault has reached.
-fn evidence_json(campaign: &Campaign<'_>, planned: Planned, gaps: Vec<String>) -> Value {
-    let mut evidence = campaign.json();
+fn evidence_json(searched: &Searched<'_>, planned: Planned, gaps: Vec<String>) -> Value {
+    let mut evidence = searched.json();
     evidence["unreached"] = gaps.into();
 
     if let Some(Size { cases, seeds }) = planned.sweep {
-        let struck = campaign.totals.cases(&Fact::Swept(true));
+        let struck = searched.totals.cases(&Fact::Swept(true));
         evidence["sweep"] = json!({ "cases": cases, "struck": struck, "seeds": seeds });
     }
-    if let Some(races) = campaign.races_as_json(planned.schedules) {
+    if let Some(races) = searched.races_as_json(planned.schedules) {
         evidence["races"] = races;
     }
     if let Some(account) = planned.account {

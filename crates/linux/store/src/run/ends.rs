@@ -28,11 +28,11 @@ pub(super) fn reply(request: &Request, recording: &Recording) -> (Reply, Vec<Ima
     let mut builder = Builder::default();
     let last = End { step: steps.len() - 1, changes: None, lost: None };
     match request.want {
-        Want::Own | Want::Story => {
+        Want::Own | Want::Trace => {
             let end = request.process.end.clone().unwrap_or(last);
             if let Some(disk) = disk_at(steps, &end) {
                 builder.add_one(disk, end.clone());
-                if request.want == Want::Story {
+                if request.want == Want::Trace {
                     builder.reply.story = story(recording, disk, &end);
                 }
             }

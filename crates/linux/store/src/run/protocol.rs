@@ -25,7 +25,7 @@ pub(crate) enum Want {
     /// The process's own end.
     Own,
     /// The same, with a [`Story`].
-    Story,
+    Trace,
     /// A crash and a complete power loss after the last step.
     Last,
     /// Every end within this step, and right after it.

@@ -67,7 +67,7 @@ pub(super) fn record(
             _ = recording.panic.get_or_insert((recording.steps.len(), location, text))
         });
     }));
-    let backtraces = request.want == Want::Story;
+    let backtraces = request.want == Want::Trace;
     // Resolving the stacks of a hang takes time.
     let deadline = Some(sweep.deadline.saturating_mul(if backtraces { 4 } else { 1 }));
     let seed = node::mix(request.seed, request.depth as u64);

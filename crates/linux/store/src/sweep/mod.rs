@@ -3,7 +3,7 @@
 //! - `search`: tries the faults of a `workload`
 //! - `growth`: samples those of a long one
 //! - `replay`: runs a case's processes in the `pool`, and checks them against the `model`
-//! - `shrink`, `story`, `why`: turn a finding into a small case and an explanation
+//! - `shrink`, `trace`, `why`: turn a finding into a small case and an explanation
 //! - `saved`: the commands on saved cases
 //! - `report`: says what was covered
 
@@ -15,7 +15,7 @@ mod report;
 mod saved;
 mod search;
 mod shrink;
-mod story;
+mod trace;
 mod why;
 mod workload;
 
@@ -40,7 +40,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use story::{LANES, Story};
+use trace::{LANES, Story};
 use world::Seed;
 
 /// A sweep as the subject of a test.
@@ -106,7 +106,11 @@ impl Store<'_> {
     }
 
     /// Explains a finding, after shrinking it if there is an `effort`. Fails if it is flaky.
-    fn exhibit(&self, found: Finding, effort: Option<&Effort>) -> Result<Counterexample, Broken> {
+    fn counterexample(
+        &self,
+        found: Finding,
+        effort: Option<&Effort>,
+    ) -> Result<Counterexample, Broken> {
         let (pool, contract, seed) = (&self.pool, self.sweep.contract, found.case.seed);
         let (signature, before) = (found.anomaly.signature(), found.case.size());
         let rerun = |case: &Case| Start::first(case, contract).follow(pool, &case.processes);
@@ -205,7 +209,7 @@ impl Subject for Store<'_> {
         let case = toml::from_str(&finding.case)
             .map_err(|error| Broken::File { seed: finding.seed, reason: error.to_string() })?;
         let found = Finding { case, anomaly: finding.anomaly.clone(), is_unknown: false };
-        self.exhibit(found, effort).map(Some)
+        self.counterexample(found, effort).map(Some)
     }
 
     /// A store's runs are slow, and its shrinker has its own limit on their number.

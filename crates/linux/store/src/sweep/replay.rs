@@ -47,7 +47,7 @@ pub(super) enum Stop {
 }
 
 impl Finding {
-    /// Converts this to the finding of a report, which stands for `count` failures. Only a story
+    /// Converts this to the finding of a report, which stands for `count` failures. Only a trace
     /// has the digest.
     pub(super) fn to_report(&self, count: usize) -> explorer::Finding {
         let (seed, anomaly) = (self.case.seed, self.anomaly.clone());

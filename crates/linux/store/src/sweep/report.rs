@@ -4,8 +4,8 @@ use super::Store;
 use super::replay::Finding;
 use super::search::Search;
 use crate::Sweep;
-use explorer::campaign::Tally;
-use explorer::story::plural;
+use explorer::search::Tally;
+use explorer::trace::plural;
 use explorer::{Budget, Expected, Field, Progress, Report, Strategy, field};
 use std::sync::atomic::Ordering;
 use world::parts::DiskModel;
@@ -66,7 +66,7 @@ impl Store<'_> {
         let crashes = covered.crash_points + covered.second_crash_points;
         let faults =
             [("crash", crashes), ("power_loss", covered.states), ("io_error", covered.errors)];
-        let mut report = explorer::campaign::empty_report(self.name);
+        let mut report = explorer::search::empty_report(self.name);
         report.campaign = budget.campaign.unwrap_or_default();
         report.strategy = Strategy::Sweep;
         report.cases = self.pool.runs();

@@ -2,7 +2,7 @@
 
 use super::Store;
 use super::replay::{Finding, Start, Stop};
-use super::story::{LANES, Story};
+use super::trace::{LANES, Story};
 use crate::run::case::Case;
 use explorer::subject::{Cases, Error, Export, SavedCase};
 use explorer::{Counterexample, Effort, Outcome, Replay, Replayed, Repro, Verdict, Why, repro};
@@ -25,7 +25,7 @@ pub(super) fn verdict(finding: Option<&Finding>) -> Verdict {
 }
 
 impl Store<'_> {
-    /// Runs a saved case, and returns its failure and its story.
+    /// Runs a saved case, and returns its failure and its trace.
     fn run_saved(&self, saved: &Repro<Case>) -> (Option<Finding>, Story) {
         let finding = self.failure(&saved.case, &|finding| saved.matches(&finding.anomaly));
         let story = self.story(finding.as_ref().map_or(&saved.case, |finding| &finding.case));
@@ -74,8 +74,10 @@ impl Cases for Store<'_> {
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
         let finding = self.run_saved(&parse(case)?).0.filter(|finding| !finding.is_unknown);
-        let exhibit = finding.map(|finding| self.exhibit(finding, Some(effort))).transpose();
-        exhibit.map_err(|broken| Error::Invalid(format!("{}: {broken}", case.path.display())))
+        let counterexample =
+            finding.map(|finding| self.counterexample(finding, Some(effort))).transpose();
+        counterexample
+            .map_err(|broken| Error::Invalid(format!("{}: {broken}", case.path.display())))
     }
 
     fn refit(&self, case: &SavedCase) -> Result<String, Error> {

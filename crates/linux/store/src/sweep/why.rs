@@ -3,7 +3,7 @@
 use super::Store;
 use super::replay::{Finding, Start, Stop};
 use super::shrink::drop_step;
-use super::story::{LANES, Story};
+use super::trace::{LANES, Story};
 use crate::run::case::{Case, End, Op};
 use explorer::why::{Futures, Nearest, Part, Turning, Why, Without};
 use world::{EventKind, Seed, TraceEvent};

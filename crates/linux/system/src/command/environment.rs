@@ -58,7 +58,7 @@ const FIXED: [(&str, &str); 4] = [
     (SIMULATED, "1"),
     // With more threads, libtest waits with a timeout, which would delay the report of a deadlock.
     ("RUST_TEST_THREADS", "1"),
-    // A story needs each line at its time, and no cache outlives its case.
+    // A trace needs each line at its time, and no cache outlives its case.
     ("PYTHONUNBUFFERED", "1"),
     ("PYTHONDONTWRITEBYTECODE", "1"),
 ];

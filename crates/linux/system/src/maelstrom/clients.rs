@@ -120,7 +120,7 @@ impl Clients {
         excuse.has_reply = true;
         let reply = reply?;
         lock(&self.idle).insert((client, node), (process, session.last_id));
-        driver.story().sample(Sample::time(LATENCY, driver.now() - began));
+        driver.trace().sample(Sample::time(LATENCY, driver.now() - began));
         let text = match (reply, op) {
             (Ok(value), _) => json::show(&value),
             (Err((KEY_DOES_NOT_EXIST | PRECONDITION_FAILED, text)), Op::Cas(..)) => text,

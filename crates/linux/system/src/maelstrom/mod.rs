@@ -50,7 +50,7 @@ const MIN_CLIENTS: u16 = 3;
 /// The upper bound on the default number of clients.
 const MAX_CLIENTS: u16 = 10;
 
-/// A result that a story shows without quotes.
+/// A result that a trace shows without quotes.
 #[derive(Clone)]
 struct Text(String);
 

@@ -30,7 +30,7 @@ pub(super) struct Network {
     /// The address of each node and service, and of each client that has sent something.
     addresses: Mutex<BTreeMap<String, SocketAddr>>,
     /// Every message so far. A datagram has only an index into this list and a summary for the
-    /// story, so a message can have any size.
+    /// trace, so a message can have any size.
     sent: Mutex<Vec<Message>>,
 }
 
@@ -41,7 +41,7 @@ impl Network {
         let services = services::NAMES.map(|name| (name.to_owned(), driver.network().address()));
         let addresses = nodes.iter().cloned().zip(machines.iter().map(Machine::address));
         let addresses = Mutex::new(addresses.chain(services).collect());
-        driver.story().count_messages(0);
+        driver.trace().count_messages(0);
         driver.network().lift_udp_buffer_limit();
         let (ready, sent) = Default::default();
         Self { driver: driver.clone(), nodes, ready, addresses, sent }
@@ -76,7 +76,7 @@ impl Network {
     pub(super) async fn send(&self, socket: &UdpSocket, message: Message) -> io::Result<()> {
         let to = lock(&self.addresses).get(&message.dest).copied();
         self.driver
-            .story()
+            .trace()
             .count_messages((!is_client(&message.src) && !is_client(&message.dest)).into());
         let datagram = {
             let (summary, mut sent) = (message.summary(), lock(&self.sent));

@@ -2,7 +2,7 @@
 //!
 //! A random fault rarely falls into the millisecond between two statements of a handler. So the
 //! sweep runs each call without faults, lists its *steps* (messages and writes), and plans a case
-//! for each step and each *deviation*, such as a crash. This file decides which of a campaign's
+//! for each step and each *deviation*, such as a crash. This file decides which of a search's
 //! cases come from that plan, and which stay random.
 //!
 //! The plan depends only on runs without faults, so every shard and every rerun makes the same one.
@@ -76,14 +76,14 @@ impl SystemSweep {
 impl Sweep for SystemSweep {
     fn size(&self, service: &Service) -> Size {
         let cases = self.plan(service).case_count();
-        Size { cases, seeds: self.mix.campaign_length(cases) }
+        Size { cases, seeds: self.mix.search_length(cases) }
     }
 
     fn unswept(&self) -> &[String] {
         self.plan.get().map_or(&[], |plan| &plan.unswept)
     }
 
-    /// Returns the seed of the campaign's case with this index, if that case is swept.
+    /// Returns the seed of the search's case with this index, if that case is swept.
     ///
     /// # Errors
     /// If the case is random, returns how many random cases precede it.
@@ -189,7 +189,7 @@ fn outline_of(breakage: Breakage) -> Breakage {
     }
 }
 
-/// How a campaign mixes its cases. It keeps random ones, because only those have several faults.
+/// How a search mixes its cases. It keeps random ones, because only those have several faults.
 #[derive(Clone, Copy)]
 struct Mix {
     /// The number of random cases at its start.
@@ -205,7 +205,7 @@ impl Mix {
     const REQUESTS: Self = Self { lead: 0, streak: 2, gap: 1 };
 
     /// For client programs, whose random cases have many operations and so keep a larger share. The
-    /// lead spares a very short campaign the cost of planning.
+    /// lead spares a very short search the cost of planning.
     const CLIENTS: Self = Self { lead: 4, streak: 1, gap: 1 };
 
     /// For a cluster. It is built to survive a single short fault, so few of its cases are swept.
@@ -218,8 +218,8 @@ impl Mix {
         mixed / period * self.streak + (mixed % period).min(self.streak)
     }
 
-    /// Returns the length of the shortest campaign that has this many swept cases.
-    fn campaign_length(self, swept: u64) -> u64 {
+    /// Returns the length of the shortest search that has this many swept cases.
+    fn search_length(self, swept: u64) -> u64 {
         let random_between = swept.saturating_sub(1) / self.streak * self.gap;
         self.lead + swept + random_between
     }
@@ -233,7 +233,7 @@ mod tests {
     fn the_suggested_campaign_is_the_shortest_with_all_cases() {
         for mix in [Mix::CLIENTS, Mix::REQUESTS, Mix::CLUSTER] {
             for cases in 1..50 {
-                let length = mix.campaign_length(cases);
+                let length = mix.search_length(cases);
 
                 assert_eq!(mix.swept_before(length), cases);
                 assert_eq!(mix.swept_before(length - 1), cases - 1);

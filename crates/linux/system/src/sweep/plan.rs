@@ -3,7 +3,7 @@
 //! There is a case for each traced call, each *step* of it (a message or a disk write), and each
 //! *deviation* there: a fault, or a *hold*, which delays the step while another call runs.
 //!
-//! Most campaigns run only the first few cases, so every prefix of the plan should be a fair
+//! Most searches run only the first few cases, so every prefix of the plan should be a fair
 //! sample. Deviations and calls therefore take turns, and steps are spread over the whole call. For
 //! example, `add` and `pay` each get a crash at one step before either gets a crash at a second.
 

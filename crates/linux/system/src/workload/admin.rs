@@ -52,7 +52,7 @@ impl Run<'_> {
         let operation = driver.calls().begin(Some(client), turn, text);
         // This command is not in the history, so no checker can cite it. It may still be the cause
         // of a failure, so the report shows it.
-        driver.story().relate(operation.id());
+        driver.trace().relate(operation.id());
 
         let killed = Err(Failure::Info(format!("{name} ends with its client")));
         let mut open = Open { driver, operation: Some(operation), result: killed };
@@ -77,7 +77,7 @@ impl Run<'_> {
         let failure = self.exit_status(name, None, &command).await.err().map(|why| why.text);
 
         let outcome = failure.as_deref().unwrap_or("succeeds");
-        self.driver.story().note(server, &format!("`{name}` {outcome}"));
+        self.driver.trace().note(server, &format!("`{name}` {outcome}"));
         let response = failure.as_deref().map_or(Response::Answered, response_to);
         recovery.note_attempt(probe, server, response, failure.as_deref().unwrap_or_default());
 

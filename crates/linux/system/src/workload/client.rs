@@ -3,7 +3,7 @@
 //! A program writes two lines of JSON for each operation to `$TRIBUNAL_HISTORY`, as in Jepsen: an
 //! *invocation* of the type `invoke`, and then a *completion* of the type `ok`, `fail` (it had no
 //! effect) or `info` (unknown). A *process* is a thread of the client with one operation at a time.
-//! Each operation goes into the history for the checker, and into the *story* that a report shows.
+//! Each operation goes into the history for the checker, and into the *trace* that a report shows.
 //!
 //! The setup, the script and `final` are followed in the same way. [`turns`](super::turns) decides
 //! when an operation may start.
@@ -18,7 +18,7 @@ use super::turns::Turns;
 use super::{HISTORY, Run};
 use crate::history::Entry;
 use explorer::output::one_line;
-use explorer::story::plural;
+use explorer::trace::plural;
 use futures_util::future::maybe_done;
 use node::NodeId;
 use serde_json::Value;
@@ -138,7 +138,7 @@ impl<'a> Client<'a> {
     }
 
     /// Begins one operation for the program's whole run, if the test has no checker. Such a program
-    /// need not report operations, and the story would then not show it at all.
+    /// need not report operations, and the trace would then not show it at all.
     async fn begin_whole_run(&self) -> Option<Operation> {
         if self.run.workload.check.is_some() {
             return None;
@@ -340,7 +340,7 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Takes a call for a process's new operation, and adds that to the story.
+    /// Takes a call for a process's new operation, and adds that to the trace.
     async fn invoke(&mut self, process: u32, fields: &Value) -> Call {
         let is_busy = !self.open.is_empty();
         let turn = self.turns.take(is_busy).await;
@@ -413,7 +413,7 @@ fn parse_object(line: &str) -> Result<Value, String> {
     }
 }
 
-/// Formats an entry's function and some of its other fields for a story.
+/// Formats an entry's function and some of its other fields for a trace.
 fn describe(fields: &Value, names: &[&str], show: fn(&Value) -> String) -> String {
     let values = names.iter().map(|name| &fields[name]).filter(|value| !value.is_null());
     let words: Vec<_> =

@@ -12,7 +12,7 @@ use super::transactions::appends::{self, Append};
 use crate::history::History;
 use explorer::Verdict;
 use explorer::output::one_line;
-use explorer::story::plural;
+use explorer::trace::plural;
 use node::NodeId;
 use serde_json::Value;
 use serial_oracle::json;
@@ -128,8 +128,8 @@ impl FinalReads {
             return Verdict::Holds;
         };
 
-        run.driver.story().cite(*call);
-        run.driver.story().cite(run.history.borrow().entries[read.entry].call);
+        run.driver.trace().cite(*call);
+        run.driver.trace().cite(run.history.borrow().entries[read.entry].call);
         let message = format!(
             "a committed transaction has appended {value} to list {key}, which lacks that in the \
              final read at {}. In all, that read lacks {}{MAY_LAG}",

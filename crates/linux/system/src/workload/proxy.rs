@@ -151,13 +151,13 @@ impl Run<'_> {
         }
 
         for mark in marks {
-            self.driver.story().mark(mark);
+            self.driver.trace().mark(mark);
         }
         self.driver.requests().note_repeatable();
         true
     }
 
-    /// Adds the fault to the story, and returns the machine that gets the copy. Returns `None` if
+    /// Adds the fault to the trace, and returns the machine that gets the copy. Returns `None` if
     /// all faults have ended.
     fn inject_repeat(
         &self,

@@ -160,7 +160,7 @@ impl Run<'_> {
                     driver.evidence().note_success(role, member.id, began);
                 }
                 if client.is_none() {
-                    driver.story().mark(success_of(name));
+                    driver.trace().mark(success_of(name));
                 }
                 return driver.calls().end(operation, Ok(output.status.to_string()));
             }

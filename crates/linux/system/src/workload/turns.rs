@@ -251,7 +251,7 @@ impl<'a> Turns<'a> {
             }
         };
 
-        // Without a history, the story would not show this call.
+        // Without a history, the trace would not show this call.
         if self.run.workload.check.is_none() {
             calls.note_turn(self.client?, line.number);
         }

@@ -2,7 +2,7 @@
 //!
 //! It acts on an engine through [`Cluster`], so a fault means the same on every simulated engine.
 //! It also records which faults were effective, meaning that they changed something in the run. A
-//! test campaign is inconclusive if one of its fault kinds is never effective.
+//! test search is inconclusive if one of its fault kinds is never effective.
 
 use super::clock::{Clock, nanos};
 use super::network::Network;

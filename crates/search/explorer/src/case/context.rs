@@ -37,7 +37,7 @@ pub fn recorded_image(repro: &str, name: &str) -> Option<String> {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Context {
-    /// See [`Traced::witnesses`](crate::run::traced::Traced::witnesses).
+    /// See [`RunResult::witnesses`](crate::run::result::RunResult::witnesses).
     pub(crate) witnesses: BTreeMap<String, String>,
     /// The fingerprint of each input, by name. A fingerprint may be followed by a space and a note
     /// on where to get the input.

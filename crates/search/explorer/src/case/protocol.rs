@@ -13,9 +13,9 @@ use crate::engines::real::Deployable;
 use crate::run::focus::Focus;
 use crate::run::logs::Capture;
 use crate::run::outcome::{Outcome, Record};
+use crate::run::result::RunResult;
 use crate::run::shape::Shape;
 use crate::run::term::Term;
-use crate::run::traced::Traced;
 use crate::run::watch::{Purpose, Watch};
 use std::sync::Arc;
 use world::Mutant;
@@ -82,10 +82,10 @@ impl Simulator for Protocol<'_> {
         })
     }
 
-    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced {
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> RunResult {
         let Some(engine) = self.engine else {
             let run = || self.scenario.run(case, watch);
-            let has_logs = watch.record && watch.purpose == Purpose::StoryWithLogs;
+            let has_logs = watch.record && watch.purpose == Purpose::ReportWithLogs;
             let capture = if has_logs { Capture::from_env(queue_log) } else { None };
             return capture.map_or_else(run, |capture| capture.during(run)).into();
         };

@@ -8,7 +8,7 @@ use super::space::CaseSpace;
 use crate::run::logs;
 use crate::run::look::Seen;
 use crate::run::outcome::Outcome;
-use crate::run::traced::Traced;
+use crate::run::result::RunResult;
 use crate::run::watch::{Live, Purpose, Schedule, Turn, Watch};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -65,13 +65,13 @@ impl<'a> Runner<'a> {
 
     /// Includes the log lines that `RUST_LOG` selects in recorded runs.
     pub(crate) fn with_logs(self) -> Self {
-        if logs::is_enabled() { self.with(Purpose::StoryWithLogs) } else { self }
+        if logs::is_enabled() { self.with(Purpose::ReportWithLogs) } else { self }
     }
 
     /// Lets a run that is shown beside a similar case start from a snapshot. This has no effect if
     /// the run includes log lines.
     pub(crate) fn for_contrast(self) -> Self {
-        let has_logs = self.watch.purpose == Purpose::StoryWithLogs;
+        let has_logs = self.watch.purpose == Purpose::ReportWithLogs;
         if has_logs { self } else { self.with(Purpose::Contrast) }
     }
 
@@ -111,7 +111,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs a case and checks it.
-    pub(crate) fn run(&self, case: &AnyCase) -> Traced {
+    pub(crate) fn run(&self, case: &AnyCase) -> RunResult {
         self.simulator.run(case, self.watch)
     }
 
@@ -121,7 +121,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Like [`Runner::run`], but also records every event.
-    pub(crate) fn trace(&self, case: &AnyCase) -> Traced {
+    pub(crate) fn trace(&self, case: &AnyCase) -> RunResult {
         self.simulator.run(case, Watch { record: true, ..self.watch })
     }
 
@@ -187,7 +187,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns what a saved case records about its run.
-    pub(crate) fn context(&self, case: &AnyCase, run: &Traced) -> Context {
+    pub(crate) fn context(&self, case: &AnyCase, run: &RunResult) -> Context {
         Context { witnesses: run.witnesses.clone(), inputs: self.simulator.inputs(case) }
     }
 }

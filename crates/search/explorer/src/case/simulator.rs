@@ -9,7 +9,7 @@ pub use super::protocol::{Erased, Protocol};
 pub use super::space::{CaseSpace, DrawOp, Format};
 pub use super::text::to_toml;
 pub use crate::run::brief::{Brief, Scheduled};
-pub use crate::run::traced::Traced;
+pub use crate::run::result::RunResult;
 pub use crate::run::watch::{Purpose, Watch};
 
 use crate::run::focus::Focus;
@@ -33,7 +33,7 @@ pub trait Simulator: Sync {
     fn properties(&self) -> Properties;
 
     /// Runs and checks a case. Any error in the run is reported as a verdict.
-    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced;
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> RunResult;
 
     /// Returns the shape of its random cases.
     fn shape(&self) -> Shape {
@@ -58,11 +58,11 @@ pub trait Simulator: Sync {
 
     /// Runs a case with times and faults that are chosen during the run, within the limits in
     /// `brief`. The case's calls only supply operations. Returns `None` if it is unsuitable.
-    fn schedule(&self, _case: &AnyCase, _brief: Brief) -> Option<(Scheduled, Traced)> {
+    fn schedule(&self, _case: &AnyCase, _brief: Brief) -> Option<(Scheduled, RunResult)> {
         None
     }
 
-    /// Adds up what a search's case has checked. `data` is its run's [`Traced::data`].
+    /// Adds up what a search's case has checked. `data` is its run's [`RunResult::data`].
     fn count(&self, _case: Counted<'_>, _data: &dyn Any) {}
 
     /// Checks whether snapshots gave a case two different outcomes. If so, stops using them, and
@@ -81,12 +81,12 @@ pub trait Simulator: Sync {
 
     /// Returns the places near the event at `index` to which the shrinker may move a fault, if its
     /// events are not the effects of a `Node`.
-    fn places_near(&self, _run: &Traced, _index: usize) -> Option<Vec<Place>> {
+    fn places_near(&self, _run: &RunResult, _index: usize) -> Option<Vec<Place>> {
         None
     }
 
     /// Returns a run's trace, if its events are not the effects of a `Node`.
-    fn narrate(&self, _run: &Traced, _case: &AnyCase) -> Option<Trace> {
+    fn narrate(&self, _run: &RunResult, _case: &AnyCase) -> Option<Trace> {
         None
     }
 
@@ -103,7 +103,7 @@ pub trait Simulator: Sync {
 
     /// Returns the neighbors that may still reach a saved case's bug, although its `run` passes.
     /// The likeliest come first, and each has a description of its change.
-    fn neighbors(&self, _case: &AnyCase, _run: &Traced) -> Vec<(String, AnyCase)> {
+    fn neighbors(&self, _case: &AnyCase, _run: &RunResult) -> Vec<(String, AnyCase)> {
         Vec::new()
     }
 
@@ -218,7 +218,7 @@ pub enum Pass {
 /// Lets a [`Pass`] try other cases.
 pub struct Candidates<'a, C> {
     /// Runs and records a case.
-    pub trace: &'a dyn Fn(&C) -> Traced,
+    pub trace: &'a dyn Fn(&C) -> RunResult,
     /// Runs a case, and makes it the smallest case so far if it still fails. Returns whether it was
     /// kept.
     pub offer: &'a mut dyn FnMut(&C) -> bool,

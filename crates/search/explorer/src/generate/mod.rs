@@ -14,7 +14,7 @@ pub(crate) mod seeds;
 
 pub use crate::case::options::CaseOptions;
 pub use crate::run::shape::time_to_end;
-pub use crate::search::case_of_seed;
+pub use crate::strategies::case_of_seed;
 pub(crate) use choices::{Choices, SeededChoices};
 pub(crate) use faults::DISKS;
 

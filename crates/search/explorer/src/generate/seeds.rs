@@ -16,18 +16,18 @@ pub(crate) const BATCH_CASES: u64 = 16;
 const TAG: u64 = 0x5ced << 48;
 const TAG_MASK: u64 = 0xffff << 48;
 
-/// Hashes a scenario's name into the default number from which its campaign's seeds derive.
+/// Hashes a scenario's name into the default number from which its search's seeds derive.
 pub fn campaign_of(name: &str) -> u64 {
     name.bytes().fold(0x7472_6962_756e_616c, |hash, byte| mix(hash, byte.into()))
 }
 
-/// Returns the seed of the random case with this index in a campaign.
+/// Returns the seed of the random case with this index in a search.
 pub fn seed_of(campaign: u64, index: u64) -> Seed {
     let seed = mix(campaign, index);
     Seed(if seed & TAG_MASK == TAG { !seed } else { seed })
 }
 
-/// Returns the seed of the scheduled case with this index in a campaign.
+/// Returns the seed of the scheduled case with this index in a search.
 pub(crate) fn scheduled_seed(campaign: u64, index: u64) -> Seed {
     let pool = mix(!campaign, index / POOL_CASES) & !TAG_MASK & !(POOL_CASES - 1);
     Seed(TAG | pool | (index % POOL_CASES))
@@ -43,7 +43,7 @@ pub fn batch_of(Seed(seed): Seed) -> u64 {
     (seed & !TAG_MASK) / BATCH_CASES * 2
 }
 
-/// Returns the batch with which the default strategy starts a campaign of services.
+/// Returns the batch with which the default strategy starts a search of services.
 pub fn first_batch(campaign: u64) -> u64 {
     batch_of(scheduled_seed(campaign, POOL_CASES))
 }

@@ -10,7 +10,7 @@ const MAX_FULL: usize = 5_000;
 const START: usize = 600;
 const AROUND: usize = 200;
 const END: usize = 1_000;
-/// How many events to keep on each side of a line of the story, which has dozens of lines.
+/// How many events to keep on each side of a line of the trace, which has dozens of lines.
 const AROUND_LINE: usize = 10;
 
 /// The ranges of events to keep, sorted and disjoint.
@@ -18,7 +18,7 @@ pub(super) struct Cut(Vec<Range<usize>>);
 
 impl Cut {
     /// Chooses the ranges for a run of `events` events. `places` are the indices of the important
-    /// ones, and `links` those of the story's lines.
+    /// ones, and `links` those of the trace's lines.
     pub(super) fn new(
         events: usize,
         places: impl IntoIterator<Item = usize>,

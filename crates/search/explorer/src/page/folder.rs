@@ -32,14 +32,14 @@ impl Folder {
     /// # Errors
     /// If a file cannot be written.
     pub fn of_failure(
-        exhibit: &Counterexample,
+        counterexample: &Counterexample,
         inside: &Inside,
         command: &str,
         root: &Path,
     ) -> io::Result<Self> {
-        let verdict = Verdict::Violated(exhibit.anomaly.clone());
-        let run = Run::of_failure(exhibit, &verdict, inside, command);
-        Self::write(&run, &exhibit.events, root.join(repro::id(&exhibit.repro)))
+        let verdict = Verdict::Violated(counterexample.anomaly.clone());
+        let run = Run::of_failure(counterexample, &verdict, inside, command);
+        Self::write(&run, &counterexample.events, root.join(repro::id(&counterexample.repro)))
     }
 
     /// Writes the folder of the replayed case in `file` below `root`.
@@ -62,7 +62,7 @@ impl Folder {
             Some((_, lines)) => write(&path.join("history.jsonl"), lines)?,
             None => write(&path.join("history.txt"), &operations(run))?,
         }
-        if crate::report::story::has_programs(events) {
+        if crate::report::trace::has_programs(events) {
             write(&path.join("messages.txt"), &messages(run))?;
         }
         for (node, name) in run.names.iter().enumerate() {

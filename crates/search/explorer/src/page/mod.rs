@@ -9,7 +9,7 @@ use crate::any::AnyScenario;
 use crate::case::repro;
 use crate::report::counterexample::{Counterexample, seed_flags};
 use crate::report::replayed::Replay;
-use crate::report::story;
+use crate::report::trace;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
 use checkers::{Details, Verdict};
@@ -108,8 +108,8 @@ impl Run<'_> {
             "facts": facts,
             "story": lines.collect::<Vec<_>>(),
             "names": self.names,
-            "servers": story::servers(self.names),
-            "verbatim": story::has_programs(self.events),
+            "servers": trace::servers(self.names),
+            "verbatim": trace::has_programs(self.events),
             "events": cut.of(self.events).map(event).collect::<Vec<_>>(),
             "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
@@ -220,14 +220,14 @@ pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
 /// # Errors
 /// If the page cannot be written.
 pub fn save(
-    exhibit: &Counterexample,
+    counterexample: &Counterexample,
     inside: &Inside,
     command: &str,
     folder: &Path,
 ) -> std::io::Result<PathBuf> {
-    let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
-    let verdict = Verdict::Violated(exhibit.anomaly.clone());
-    write(&path, &Run::of_failure(exhibit, &verdict, inside, command).html())?;
+    let path = folder.join(format!("{}.html", repro::id(&counterexample.repro)));
+    let verdict = Verdict::Violated(counterexample.anomaly.clone());
+    write(&path, &Run::of_failure(counterexample, &verdict, inside, command).html())?;
     Ok(path)
 }
 
@@ -253,24 +253,24 @@ impl<'a> Run<'a> {
     }
 
     fn of_failure(
-        exhibit: &'a Counterexample,
+        counterexample: &'a Counterexample,
         verdict: &'a Verdict,
         inside: &'a Inside,
         command: &str,
     ) -> Self {
         Self {
-            title: story::title(&exhibit.scenario, exhibit.mutant.as_deref()),
+            title: trace::title(&counterexample.scenario, counterexample.mutant.as_deref()),
             verdict,
             command: command.to_owned(),
-            facts: [("checker", exhibit.anomaly.checker.to_string())]
+            facts: [("checker", counterexample.anomaly.checker.to_string())]
                 .into_iter()
-                .chain(origin_facts(&exhibit.repro))
-                .chain([("digest", repro::hex(exhibit.small_digest))])
+                .chain(origin_facts(&counterexample.repro))
+                .chain([("digest", repro::hex(counterexample.small_digest))])
                 .collect(),
-            names: &exhibit.names,
-            story: &exhibit.story,
-            links: &exhibit.links,
-            events: without_attachments(&exhibit.events),
+            names: &counterexample.names,
+            story: &counterexample.story,
+            links: &counterexample.links,
+            events: without_attachments(&counterexample.events),
             inside,
         }
     }

@@ -1,8 +1,8 @@
 //! A failure as it is shown and saved: its size, its trace and its file.
 
-use super::story::words;
-use crate::campaign::{Report, SeedToken};
+use super::trace::words;
 use crate::case::repro;
+use crate::search::{Report, SeedToken};
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -150,7 +150,7 @@ pub struct Rerun {
     /// The report of a search with only this case.
     pub report: Report,
     /// The failure, not shrunk. `None` if the case passes, or its failure is a known one.
-    pub exhibit: Option<Counterexample>,
+    pub counterexample: Option<Counterexample>,
     /// The lines of the trace, whatever the verdict.
     pub story: Vec<String>,
 }

@@ -2,24 +2,24 @@
 //! runner only tells about its scenario and its engine.
 
 use super::counterexample::{self, Counterexample, Rerun};
-use super::story;
-use crate::campaign::Single;
+use super::trace;
 use crate::case::erased::AnyCase;
 use crate::case::repro::Repro;
 use crate::case::runner::{Runner, size};
 use crate::case::text;
-use crate::run::traced::Traced;
+use crate::run::result::RunResult;
+use crate::search::Single;
 use crate::shrink::Shrunk;
 use checkers::{Anomaly, field};
 
-/// Describes a campaign of one case, whatever its verdict. `flags` run that case again.
+/// Describes a search of one case, whatever its verdict. `flags` run that case again.
 pub(crate) fn describe_single(runner: Runner<'_>, single: Single, flags: &[String]) -> Rerun {
     let Single { case, run, report } = single;
-    let story = story::tell_run(runner, &run, &case).lines;
+    let story = trace::tell_run(runner, &run, &case).lines;
 
     let failure = describe(runner, unshrunk(case), run);
     let new_failure = failure.filter(|_| report.known.is_empty());
-    Rerun { report, story, exhibit: new_failure.map(|failure| failure.with_origin(flags)) }
+    Rerun { report, story, counterexample: new_failure.map(|failure| failure.with_origin(flags)) }
 }
 
 /// Wraps a case that the shrinker has not seen.
@@ -32,18 +32,18 @@ pub(crate) fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {
 pub(crate) fn describe(
     runner: Runner<'_>,
     shrunk: Shrunk<AnyCase>,
-    run: Traced,
+    run: RunResult,
 ) -> Option<Counterexample> {
-    let story::Trace { lines: story, links } = story::tell_run(runner, &run, &shrunk.case);
+    let trace::Trace { lines: story, links } = trace::tell_run(runner, &run, &shrunk.case);
     let repro = repro_of(runner, &shrunk.case, &run)?;
-    let Traced { outcome, record, .. } = run;
+    let RunResult { outcome, record, .. } = run;
 
     let bare = bare(runner, shrunk, outcome.verdict.anomaly()?, outcome.digest);
     Some(Counterexample { story, links, events: record.events, repro, ..bare })
 }
 
 /// Describes a failing case whose recorded run was abandoned. Returns `None` if it cannot be saved.
-pub(crate) fn without_story(
+pub(crate) fn without_trace(
     runner: Runner<'_>,
     shrunk: Shrunk<AnyCase>,
     anomaly: &Anomaly,
@@ -58,7 +58,7 @@ pub(crate) fn without_story(
     Some(Counterexample { story, repro, cut_short: true, ..bare(runner, shrunk, anomaly, digest) })
 }
 
-/// Returns a counterexample without a story, events or a repro.
+/// Returns a counterexample without a trace, events or a repro.
 fn bare(
     runner: Runner<'_>,
     Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
@@ -78,7 +78,7 @@ fn bare(
 }
 
 /// Returns the text of an open repro for a run. Returns `None` if it did not fail.
-pub(crate) fn repro_of(runner: Runner<'_>, case: &AnyCase, run: &Traced) -> Option<String> {
+pub(crate) fn repro_of(runner: Runner<'_>, case: &AnyCase, run: &RunResult) -> Option<String> {
     let (anomaly, written) = (run.outcome.verdict.anomaly()?, text::CaseFile::new(case).ok()?);
     let repro = Repro::open(anomaly, run.outcome.digest, written).on(runner.properties.engine);
     Some(repro.to_text().unwrap_or_default() + &runner.context(case, run).to_text())

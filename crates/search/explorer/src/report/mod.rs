@@ -1,4 +1,4 @@
-//! Presents results to people: counterexamples, stories, explanations and the results of replays.
+//! Presents results to people: counterexamples, traces, explanations and the results of replays.
 //! It runs no case. `campaign` and `triage` do that.
 
 pub mod counterexample;
@@ -6,7 +6,7 @@ pub(crate) mod describe;
 pub mod invocation;
 pub mod output;
 pub(crate) mod replayed;
-pub mod story;
+pub mod trace;
 pub mod unclaimed;
 pub mod verbosity;
 pub mod why;

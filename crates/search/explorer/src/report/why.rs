@@ -1,7 +1,7 @@
 //! The explanation of a failure: which calls and faults it needs, which passing run is most
 //! similar, and at which step the failure becomes likely.
 
-use super::story::words::{operation, time};
+use super::trace::words::{operation, time};
 use checkers::message::Field;
 use checkers::{Anomaly, field};
 use serde::{Deserialize, Serialize};

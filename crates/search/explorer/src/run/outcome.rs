@@ -66,7 +66,7 @@ impl Outcome {
     }
 }
 
-/// The details of a run, for stories and pages.
+/// The details of a run, for traces and pages.
 #[doc(alias = "trace")]
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Record {

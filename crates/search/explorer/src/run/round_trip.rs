@@ -2,7 +2,7 @@
 //!
 //! The heap engine never serializes them, so a field that serde skips would survive a simulated
 //! crash, but not a real one. Serializing a message costs many times more than simulating it, so
-//! the check is sampled. A campaign already runs some cases twice to detect nondeterminism. Only
+//! the check is sampled. A search already runs some cases twice to detect nondeterminism. Only
 //! those second runs are checked, and only some of their values.
 
 use super::panic::catch;

@@ -1,4 +1,4 @@
-//! The notation that a story's legend explains.
+//! The notation that a trace's legend explains.
 
 /// A piece of a protocol's notation, and its meaning.
 #[derive(Clone, Copy, Debug)]
@@ -9,7 +9,7 @@ pub struct Term {
 
 impl Term {
     /// Creates a term for all words that differ from `sample` only in their numbers. The legend
-    /// quotes the story's first such word, so `meaning` must be true of each.
+    /// quotes the trace's first such word, so `meaning` must be true of each.
     pub const fn new(sample: &'static str, meaning: &'static str) -> Self {
         Self { sample, meaning }
     }

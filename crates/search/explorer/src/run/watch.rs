@@ -13,9 +13,9 @@ use world::{Fault, Network, Outline};
 pub enum Purpose {
     /// The run decides a verdict, or is shown as a trace. It never starts from a snapshot.
     #[default]
-    Story,
-    /// As for `Story`, with the log lines that `RUST_LOG` selects.
-    StoryWithLogs,
+    Report,
+    /// As for `Report`, with the log lines that `RUST_LOG` selects.
+    ReportWithLogs,
     /// The run is a search's first try of a case.
     Search,
     /// The run guides the shrinker, and is never shown. Its result may be that of an earlier run.

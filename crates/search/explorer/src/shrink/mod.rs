@@ -9,8 +9,8 @@
 //! A *candidate* is an edited copy of the best case so far, and replaces it if it fails in the same
 //! way. This file orders the passes and judges candidates. The submodules propose them.
 //!
-//! A simulator with slow runs has a quick pass of its own, which comes first. If a search is waiting
-//! for the result and that pass leaves a small case, the other passes are skipped.
+//! A simulator with slow runs has a quick pass of its own, which comes first. If a search is
+//! waiting for the result and that pass leaves a small case, the other passes are skipped.
 //!
 //! To *pin* a call or a fault is to fix it at the time at which it happened, so that removing other
 //! parts does not move it. To *anchor* it is to tie it to the event before it.
@@ -45,9 +45,9 @@ use crate::case::runner::{Runner, size};
 use crate::case::simulator::{Candidates, Pass};
 use crate::run::abandon::unless_abandoned;
 use crate::run::outcome::Outcome;
+use crate::run::result::RunResult;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature::panic_location;
-use crate::run::traced::Traced;
 use crate::run::watch::Purpose;
 use ops::{Pool, own_draws};
 use proptest::test_runner::TestRunner;
@@ -185,7 +185,7 @@ struct Shrinker<'a> {
 /// The most recently recorded case and its run, which is reused if runs are costly.
 struct Recorded {
     case: AnyCase,
-    run: Rc<Traced>,
+    run: Rc<RunResult>,
 }
 
 impl<'a> Shrinker<'a> {
@@ -309,7 +309,7 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Returns the record of the best case, or an empty one if no candidate can run any more.
-    fn record_best(&mut self) -> Rc<Traced> {
+    fn record_best(&mut self) -> Rc<RunResult> {
         if self.is_exhausted() {
             return Rc::new(self.recorded.run.outcome.clone().into());
         } else if self.recorded.case != self.best || !self.runner.has_costly_runs() {

@@ -9,7 +9,7 @@ use super::moves::Moves;
 use super::needs::{causes, without};
 use super::{STEP_FACTOR, Shrinker};
 use crate::case::erased::AnyCase;
-use crate::run::traced::Traced;
+use crate::run::result::RunResult;
 use node::Rng;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};
@@ -26,7 +26,7 @@ fn size(case: &AnyCase) -> (usize, usize) {
     (case.faults.len(), case.calls.len() + case.nodes.len())
 }
 
-/// Scores the features that make a failure's printed story longer: slow syncs, varying latency, and
+/// Scores the features that make a failure's printed trace longer: slow syncs, varying latency, and
 /// faults that produce many events.
 fn clutter(case: &AnyCase) -> usize {
     let long = |kind: &Kind| matches!(kind, Kind::CrashLoop { .. } | Kind::FullDisk { .. });
@@ -48,7 +48,7 @@ impl Shrinker<'_> {
         if self.is_exhausted() {
             return;
         }
-        let Traced { outcome, record, .. } = self.runner.trace(&self.best);
+        let RunResult { outcome, record, .. } = self.runner.trace(&self.best);
         if !self.is_same_failure(&outcome) || outcome.steps >= STEP_LIMIT / STEP_FACTOR {
             return;
         }

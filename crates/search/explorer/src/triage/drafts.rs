@@ -2,7 +2,6 @@
 //! case replaces it later.
 
 use super::replay::replay;
-use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
 use crate::case::engine::Engine;
 use crate::case::protocol::{Erased, Protocol};
 use crate::case::repro::{self, ReproError};
@@ -10,21 +9,22 @@ use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
 use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replayed;
-use crate::search::Strategy;
+use crate::search::{Budget, Finding, SeedToken, campaign_of};
+use crate::strategies::Strategy;
 use checkers::{field, message::Field};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The failing cases of a campaign that are saved but not yet shrunk.
+/// The failing cases of a search that are saved but not yet shrunk.
 #[derive(Debug)]
 pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
     narrow: CaseOptions,
     engine: Option<&'static str>,
-    /// The campaign's scenario name, campaign number and search strategy. They are needed to
+    /// The search's scenario name, campaign number and search strategy. They are needed to
     /// compute the seed that reruns a finding.
     campaign: Option<(String, u64, Strategy)>,
     /// The path of each draft, by signature.
@@ -34,7 +34,7 @@ pub struct Drafts {
 }
 
 impl Drafts {
-    /// Creates an empty set of drafts for one campaign. Its repros are saved below `root`.
+    /// Creates an empty set of drafts for one search. Its repros are saved below `root`.
     pub fn new(root: &Path, scenario: &str, narrow: &CaseOptions) -> Self {
         let mutant = narrow.mutant.as_ref().map(ToString::to_string);
         Self {
@@ -49,7 +49,7 @@ impl Drafts {
     }
 
     /// Like [`Drafts::new`], but each draft also records the seed that finds it again.
-    pub fn for_campaign(root: &Path, scenario: &str, budget: &Budget) -> Self {
+    pub fn for_search(root: &Path, scenario: &str, budget: &Budget) -> Self {
         let number = budget.campaign.unwrap_or_else(|| campaign_of(scenario));
         let campaign = Some((scenario.to_owned(), number, budget.effective_strategy()));
         Self { campaign, ..Self::new(root, scenario, &budget.narrow) }
@@ -86,7 +86,7 @@ impl Drafts {
         self.despite(stale)
     }
 
-    /// In a focused campaign, saves a failure even if a case outside the focus has its signature.
+    /// In a focused search, saves a failure even if a case outside the focus has its signature.
     #[must_use]
     pub fn despite_unfocused(mut self, scenario: &dyn Erased, budget: &Budget) -> Self {
         let protocol = Protocol::new(scenario, None);
@@ -106,7 +106,7 @@ impl Drafts {
         self.saved().iter().map(|(signature, path)| (signature.clone(), path.clone())).collect()
     }
 
-    /// Returns the seed that runs a finding of the campaign again.
+    /// Returns the seed that runs a finding of the search again.
     pub fn token(&self, finding: &Finding) -> SeedToken {
         match &self.campaign {
             Some((name, number, strategy)) => SeedToken::of(finding, name, *number, *strategy),
@@ -118,7 +118,7 @@ impl Drafts {
         self.saved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the seed that finds a finding again, if the campaign's cases have seeds.
+    /// Returns the seed that finds a finding again, if the search's cases have seeds.
     pub fn origin(&self, finding: &Finding) -> Option<SeedToken> {
         self.campaign.as_ref().map(|_| self.token(finding))
     }
@@ -165,12 +165,12 @@ impl Drafts {
     ///
     /// # Errors
     /// If the file cannot be written. The draft is then kept.
-    pub fn replace(&self, exhibit: &Counterexample) -> Result<PathBuf, ReproError> {
-        let signature = exhibit.anomaly.signature();
+    pub fn replace(&self, counterexample: &Counterexample) -> Result<PathBuf, ReproError> {
+        let signature = counterexample.anomaly.signature();
         let Some(draft) = self.saved().get(&signature).cloned() else {
-            return repro::keep_unless(&self.folder, &exhibit.repro, &self.stale);
+            return repro::keep_unless(&self.folder, &counterexample.repro, &self.stale);
         };
-        let saved = repro::save(&self.folder, &exhibit.repro)?;
+        let saved = repro::save(&self.folder, &counterexample.repro)?;
         self.saved().remove(&signature);
         if saved != draft {
             self.remove(&draft);

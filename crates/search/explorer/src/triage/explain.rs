@@ -14,7 +14,7 @@ use super::removals::{FailingRun, Removal, Variant, Wording};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::alternative_faults;
-use crate::report::story::terse;
+use crate::report::trace::terse;
 use crate::report::why::{Futures, Nearest, Turning, Why, Without};
 use crate::run::outcome::address;
 use crate::run::watch::Turn;

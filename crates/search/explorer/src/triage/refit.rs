@@ -6,7 +6,7 @@ use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::case::text;
 use crate::report::replayed::Replayed;
-use crate::run::traced::Traced;
+use crate::run::result::RunResult;
 use node::Rng;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -57,7 +57,7 @@ fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
         for place in near(&fault.place) {
             let mut case = repro.case.clone();
             case.faults[index].place = place;
-            let Traced { outcome, record, .. } = runner.trace(&case);
+            let RunResult { outcome, record, .. } = runner.trace(&case);
             let same = outcome.verdict.anomaly().is_some_and(|anomaly| repro.matches(anomaly));
             if same {
                 striking = Some(case);
@@ -75,7 +75,7 @@ fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
 
 /// Looks for the saved signature among the neighbors of a case, and then among variations of the
 /// case and of those neighbors.
-fn search_nearby(runner: Runner<'_>, repro: &Repro<AnyCase>, run: &Traced) -> Option<AnyCase> {
+fn search_nearby(runner: Runner<'_>, repro: &Repro<AnyCase>, run: &RunResult) -> Option<AnyCase> {
     let scenario = runner.scenario();
     let neighbors = runner.simulator.neighbors(&repro.case, run).into_iter().map(|(_, case)| case);
     let neighbors = Vec::from_iter(neighbors);

@@ -6,12 +6,12 @@
 use super::replay::place;
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::report::story::{operation, time};
+use crate::report::trace::{operation, time};
 #[cfg(doc)]
 use crate::report::why::Why;
 use crate::report::why::{Nearest, Part, Without};
 use crate::run::outcome::Outcome;
-use crate::run::traced::Traced;
+use crate::run::result::RunResult;
 use crate::run::watch::Purpose;
 use crate::shrink::drop_call;
 use checkers::{Anomaly, Verdict};
@@ -68,7 +68,7 @@ pub struct Variant {
 
 /// Records a run, without its attached history.
 fn record(runner: Runner<'_>, case: &AnyCase) -> (Outcome, Vec<TraceEvent>) {
-    let Traced { outcome, mut record, .. } = runner.trace(case);
+    let RunResult { outcome, mut record, .. } = runner.trace(case);
     record.events.truncate(without_attachments(&record.events).len());
     (outcome, record.events)
 }

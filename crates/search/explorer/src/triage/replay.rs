@@ -11,9 +11,9 @@ use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::report::describe::repro_of;
 use crate::report::replayed::{Checked, Drift, Replay, Replayed};
-use crate::report::story;
+use crate::report::trace;
 use crate::run::outcome::Outcome;
-use crate::run::traced::Traced;
+use crate::run::result::RunResult;
 use crate::run::watch::Purpose;
 use checkers::message::Field;
 use checkers::{Verdict, field};
@@ -91,7 +91,7 @@ pub(crate) fn check(
         case = failing.case;
         run = failing.run;
     } else if tried > 0 {
-        let cases = story::plural(tried, "similar case");
+        let cases = trace::plural(tried, "similar case");
         notes.push(field!("nearby", "{cases} did not have this failure either"));
     }
 
@@ -105,7 +105,7 @@ pub(crate) fn check(
         replayed = Replayed::Drifted(why);
     }
 
-    let mut story = story::tell_run(runner, &run, &case);
+    let mut story = trace::tell_run(runner, &run, &case);
     story.extend(notes.iter().map(Field::to_string));
     let replay = Replay {
         status: repro.status,
@@ -130,7 +130,7 @@ pub(crate) fn check(
 
 /// Returns the lines below a replay's trace that say what differs from the saved run.
 fn notes(
-    run: &Traced,
+    run: &RunResult,
     filled_in: &[String],
     changed_inputs: Vec<Field>,
     drift: Option<&str>,
@@ -158,7 +158,7 @@ struct FailingNeighbor {
     /// How it differs from the saved case.
     change: String,
     case: AnyCase,
-    run: Traced,
+    run: RunResult,
 }
 
 /// Runs a case's neighbors in order, until one has the saved failure. A file named after `key` says
@@ -166,7 +166,7 @@ struct FailingNeighbor {
 fn try_neighbors(
     runner: Runner<'_>,
     repro: &Repro<AnyCase>,
-    run: &Traced,
+    run: &RunResult,
     key: &str,
     limit: usize,
 ) -> Neighbors {
@@ -214,7 +214,7 @@ fn try_neighbors(
 
 /// Describes the first way in which a run deviated from its case, such as a fault that found no
 /// event. Returns `None` if the run followed its case.
-fn drift(run: &Traced) -> Option<String> {
+fn drift(run: &RunResult) -> Option<String> {
     let missed = |fault: &Fault| {
         let kind = fault_word(fault.kind.kind().name());
         format!("fault {} ({kind}) finds no event at {}", fault.id, place(fault))

@@ -1,4 +1,4 @@
-//! Tests that campaigns report nondeterministic cases.
+//! Tests that searches report nondeterministic cases.
 
 use checkers::Verdict;
 use explorer::{Broken, Budget, CaseOptions, Progress, Run, Scenario, Shape};
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The number of runs that have been checked.
 static RUNS: AtomicU64 = AtomicU64::new(0);
 
-/// Replies with a value that changes once, between the two runs of the campaign's third case.
+/// Replies with a value that changes once, between the two runs of the search's third case.
 pub(crate) struct Leaky;
 
 impl Node for Leaky {

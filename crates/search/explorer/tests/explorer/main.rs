@@ -1,8 +1,8 @@
-//! Tests campaigns, stories and case files through the crate's public API.
+//! Tests searches, traces and case files through the crate's public API.
 
 mod determinism;
 mod invocation;
 mod repeats;
 mod round_trip;
-mod story;
 mod text;
+mod trace;

@@ -1,12 +1,12 @@
-//! Tests which runs a campaign asks of an engine with snapshots.
+//! Tests which runs a search asks of an engine with snapshots.
 //!
 //! A *warm* run starts from a snapshot. A *cold* run starts from the beginning, and is slow. A
-//! campaign runs its cases warm, and repeats a few cold to check that the outcomes agree.
+//! search runs its cases warm, and repeats a few cold to check that the outcomes agree.
 
 use crate::determinism::Leaky;
 use checkers::Verdict;
 use explorer::simulator::{
-    AnyCase, CaseSpace, Cost, Properties, Purpose, Simulator, Snapshots, Traced, Watch, to_toml,
+    AnyCase, CaseSpace, Cost, Properties, Purpose, RunResult, Simulator, Snapshots, Watch, to_toml,
 };
 use explorer::{Budget, Outcome, Progress};
 use std::num::NonZero;
@@ -32,7 +32,7 @@ impl Simulator for Logger {
         Properties { engine: Some("logger"), cost: Cost::High, snapshots, ..Properties::HEAP }
     }
 
-    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> Traced {
+    fn run(&self, case: &AnyCase, watch: Watch<'_>) -> RunResult {
         let case = to_toml(case).expect("a case");
         let is_cold = watch.purpose != Purpose::Search;
         self.0.lock().expect("no run panics").push(LoggedRun { case, is_cold });
@@ -40,7 +40,7 @@ impl Simulator for Logger {
     }
 }
 
-/// Returns the runs of a campaign that starts with a budget of `planned` cases, and doubles it
+/// Returns the runs of a search that starts with a budget of `planned` cases, and doubles it
 /// until `needed` cases have run.
 fn runs(planned: u64, needed: u64) -> Vec<LoggedRun> {
     let logger = Logger::default();

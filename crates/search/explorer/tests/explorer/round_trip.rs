@@ -1,4 +1,4 @@
-//! Tests that campaigns accept ordinary Rust types, and report values that change when they are
+//! Tests that searches accept ordinary Rust types, and report values that change when they are
 //! serialized and read back.
 
 #![expect(clippy::disallowed_types, reason = "users' types hold hash maps")]
@@ -147,7 +147,11 @@ fn a_repro_reproduces_and_does_not_depend_on_hash_order() {
     let probe = || Probe::new(Lossy::Nowhere, true);
     let shrunk = || {
         probe()
-            .exhibit(CaseSource::Seed(Seed(1)), &CaseOptions::default(), Some(&Effort::default()))
+            .counterexample(
+                CaseSource::Seed(Seed(1)),
+                &CaseOptions::default(),
+                Some(&Effort::default()),
+            )
             .expect("it repeats")
             .expect("it fails")
             .repro

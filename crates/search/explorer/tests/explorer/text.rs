@@ -81,11 +81,12 @@ fn is_as_typed<C: Data + Send + Sync>(config: C) {
         let case = case_of_seed(&scenario, seed, &CaseOptions::default());
         let text = toml::to_string(&case).expect("TOML can say it");
         assert_eq!(scenario.case_text(seed, &CaseOptions::default()), text);
-        let exhibit = scenario
-            .exhibit(CaseSource::Seed(seed), &CaseOptions::default(), None)
+        let counterexample = scenario
+            .counterexample(CaseSource::Seed(seed), &CaseOptions::default(), None)
             .expect("it repeats")
             .expect("it always fails");
-        let back = repro::parse(&scenario, Path::new("it"), &exhibit.repro).expect("it is a repro");
+        let back =
+            repro::parse(&scenario, Path::new("it"), &counterexample.repro).expect("it is a repro");
         assert_eq!(back.case, case);
     }
 }
@@ -104,7 +105,7 @@ fn errors_name_their_line() {
     let narrow = CaseOptions { max_calls: Some(1), ..CaseOptions::default() };
     let texts = (0..).map(|seed| {
         scenario
-            .exhibit(CaseSource::Seed(Seed(seed)), &narrow, None)
+            .counterexample(CaseSource::Seed(Seed(seed)), &narrow, None)
             .expect("it repeats")
             .expect("it always fails")
             .repro
@@ -122,7 +123,7 @@ fn errors_name_their_line() {
 fn repro_of<C: Data + Send + Sync>(config: C) -> String {
     let scenario = Echo(config);
     let text = scenario
-        .exhibit(CaseSource::Seed(Seed(1)), &CaseOptions::default(), None)
+        .counterexample(CaseSource::Seed(Seed(1)), &CaseOptions::default(), None)
         .expect("it repeats")
         .expect("it always fails")
         .repro;

@@ -93,7 +93,7 @@ impl OwnProgram {
         let ours = ["--cfg", "madsim", "--cap-lints=warn"].map(str::to_owned);
         let flags = [&self.settings.rustflags[..], &ours].concat();
         cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));
-        // Workers start throughout a campaign, so a build with other features must not replace it.
+        // Workers start throughout a search, so a build with other features must not replace it.
         let id = explorer::repro::id(&format!("{self:?}"));
         let directory = self.target.join("on-demand");
         let kept = directory.join(super::executable(&format!("{}-{id}", self.name)));

@@ -34,7 +34,7 @@ pub struct Explored {
     /// The search's results.
     pub report: Report,
     /// The first failure, shrunk.
-    pub exhibit: Option<Counterexample>,
+    pub counterexample: Option<Counterexample>,
     /// The findings that directly follow the first, with their traces. They are not shrunk.
     later: Vec<Counterexample>,
     /// Saved cases that contradict their status, each with its trace.
@@ -176,11 +176,13 @@ impl Explored {
 
     /// Returns the first failure, unless it is a saved case that fails again.
     pub(crate) fn new_failure(&self) -> Option<&Counterexample> {
-        let exhibit = self.exhibit.as_ref()?;
+        let counterexample = self.counterexample.as_ref()?;
         let is_replayed = self.replayed.iter().any(|case| {
-            case.problem().is_some() && case.failure().is_some() && exhibit.is_saved_as(&case.path)
+            case.problem().is_some()
+                && case.failure().is_some()
+                && counterexample.is_saved_as(&case.path)
         });
-        if is_replayed { None } else { Some(exhibit) }
+        if is_replayed { None } else { Some(counterexample) }
     }
 
     /// Returns the findings to save from a search that has stopped at a failure. That is only the
@@ -211,8 +213,8 @@ impl Explored {
         if let Some(broken) = &self.report.broken {
             panic!("{}: {}", self.report.scenario, printable(&broken.to_string()));
         }
-        match &self.exhibit {
-            Some(exhibit) => exhibit,
+        match &self.counterexample {
+            Some(counterexample) => counterexample,
             None => panic!(
                 "{}: {} in {} cases, expected a violation",
                 self.report.scenario,
@@ -228,7 +230,7 @@ impl Explored {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self) -> Option<Result<PathBuf, ReproError>> {
-        self.exhibit.as_ref().map(|exhibit| self.save_case(exhibit))
+        self.counterexample.as_ref().map(|counterexample| self.save_case(counterexample))
     }
 
     fn save_case(&self, case: &Counterexample) -> Result<PathBuf, ReproError> {

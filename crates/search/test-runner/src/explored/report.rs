@@ -40,7 +40,7 @@ impl Explored {
         let is_command = matches!(self.caller, Caller::Command(_));
         let saves_all = all || is_command && self.report.broken.is_none();
 
-        let already_reported = usize::from(self.exhibit.is_some());
+        let already_reported = usize::from(self.counterexample.is_some());
         for finding in self.report.findings.iter().skip(already_reported) {
             let signature = finding.anomaly.signature();
             let has_draft = unreported.extract_if(.., |(draft, _)| *draft == signature).count() > 0;
@@ -101,12 +101,12 @@ impl Explored {
 
     /// Returns the name of a failing case's test.
     pub(crate) fn title(&self, case: &Counterexample) -> String {
-        self.caller.title(&explorer::story::title(&case.scenario, case.mutant.as_deref()))
+        self.caller.title(&explorer::trace::title(&case.scenario, case.mutant.as_deref()))
     }
 
     /// Saves the first failure, and returns its report.
-    pub(crate) fn tell(&self, exhibit: &Counterexample) -> Section {
-        self.tell_with(exhibit, &self.inside)
+    pub(crate) fn tell(&self, counterexample: &Counterexample) -> Section {
+        self.tell_with(counterexample, &self.inside)
     }
 
     /// Saves a failure and its HTML page, and returns its report.
@@ -149,11 +149,11 @@ impl Explored {
 
     /// Tells the user that the file at `path` has replaced a draft whose path was printed earlier.
     /// Only a slow search has drafts, so this is printed as progress, and is no part of the report.
-    fn announce_replaced_draft(&self, exhibit: &Counterexample, path: &Path) {
-        let signature = exhibit.anomaly.signature();
+    fn announce_replaced_draft(&self, counterexample: &Counterexample, path: &Path) {
+        let signature = counterexample.anomaly.signature();
         for (draft_signature, draft) in &self.files.announced {
             if *draft_signature == signature && draft != path {
-                let name = self.caller.title(&exhibit.scenario);
+                let name = self.caller.title(&counterexample.scenario);
                 let path = self.caller.shown(path);
                 let draft = self.caller.shown(draft);
                 print(&format!("{name}: saved {path} in place of {draft}"));
@@ -163,10 +163,10 @@ impl Explored {
     }
 
     /// Suggests the commands that shrink a saved failure further, and that explain it.
-    fn further_commands(&self, exhibit: &Counterexample, path: &Path) -> Vec<Field> {
+    fn further_commands(&self, counterexample: &Counterexample, path: &Path) -> Vec<Field> {
         let path = self.caller.shown(path);
         let mut lines = Vec::new();
-        if exhibit.cut_short && !self.caller.is_scenario() {
+        if counterexample.cut_short && !self.caller.is_scenario() {
             lines.push(field!("note", "shrinking stopped early, so a smaller case may exist"));
             lines.push(field!("resume", "{}", self.caller.command("shrink", &path)));
         }

@@ -73,7 +73,7 @@ pub(crate) fn run(
             println!("{}", printable(&trace.join("\n")));
         }
         explored.report = found.report;
-        explored.exhibit = found.failure;
+        explored.counterexample = found.failure;
         return Ok(explored);
     }
     let ends_search = |failure| !plan.budget.excepts(failure) && plan.budget.stops_at(failure);
@@ -121,7 +121,7 @@ fn search_and_shrink(
         let broken = broken.or_else(|| explain(&failures, plan, effort, stop, &mut cases).err());
 
         let mut cases = cases.into_iter();
-        explored.exhibit = cases.next();
+        explored.counterexample = cases.next();
         explored.later = cases.collect();
         explored.shard = found.shard;
         explored.report = found.report;
@@ -159,7 +159,7 @@ fn prune_drafts(subject: &dyn Subject, plan: &Plan, stop: &AtomicBool, explored:
     let drafts = &*explored.files.drafts;
 
     let keeps_one = budget.first && budget.time.is_none() && !stop.load(Ordering::Relaxed);
-    if keeps_one && explored.exhibit.is_some() {
+    if keeps_one && explored.counterexample.is_some() {
         // Only a slow search has drafts, and the saved cases must not depend on the host's speed.
         let name = caller.title(&subject.name());
         for (signature, path) in other_drafts(drafts, explored.kept_findings()) {
@@ -181,10 +181,10 @@ fn prepare_page(subject: &dyn Subject, explored: &mut Explored) {
     }
 
     // Explaining a large case of a service or a store would take as long as shrinking it.
-    let Some(exhibit) = &explored.exhibit else { return };
-    let is_fully_shrunk = exhibit.runs > 0 && !exhibit.cut_short;
+    let Some(counterexample) = &explored.counterexample else { return };
+    let is_fully_shrunk = counterexample.runs > 0 && !counterexample.cut_short;
     if is_scenario || is_fully_shrunk {
-        let case = SavedCase { path: "case".into(), text: exhibit.repro.clone() };
+        let case = SavedCase { path: "case".into(), text: counterexample.repro.clone() };
         explored.inside = unless_abandoned(|| subject.cases().inside(&case)).unwrap_or_default();
     }
 }
@@ -211,7 +211,7 @@ fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, kept: &[Finding])
 fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let name = subject.name();
     let caller = plan.caller.clone();
-    let mut report = explorer::campaign::empty_report(&name);
+    let mut report = explorer::search::empty_report(&name);
     let mut replayed = Vec::new();
     let mut unclaimed = Vec::new();
 
@@ -229,11 +229,11 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     }
 
     let files = prepare_files(subject, plan, &replayed);
-    let problems = replayed.iter().filter_map(Replayed::problem_with_story);
+    let problems = replayed.iter().filter_map(Replayed::problem_with_trace);
     let contradicted = problems.chain(unclaimed.iter().cloned()).collect();
     Explored {
         report,
-        exhibit: None,
+        counterexample: None,
         later: Vec::new(),
         shard: None,
         contradicted,

@@ -33,7 +33,7 @@ pub struct Server<L: ReplicatedLog> {
     pub(super) settled: usize,
     /// A violation by the latest handler, which changed or lost a decided entry.
     breaking: Option<Verdict>,
-    /// The same, from an earlier handler. Reporting it one step late lets the story end with the
+    /// The same, from an earlier handler. Reporting it one step late lets the trace end with the
     /// storage calls that caused it.
     pub(super) broken: Option<Verdict>,
     /// The pending requests, with the values that they write.

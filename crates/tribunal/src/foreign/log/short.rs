@@ -1,4 +1,4 @@
-//! Abbreviates a crate's messages and storage calls in stories.
+//! Abbreviates a crate's messages and storage calls in traces.
 
 use super::ReplicatedLog;
 use super::replace::replace;

@@ -7,7 +7,7 @@
 use super::{Op, ReplicatedLog, Server, Setup};
 use crate::foreign::progress::{calm_stretches, patience};
 use checkers::Verdict;
-use explorer::story::time;
+use explorer::trace::time;
 use node::{Incarnation, NodeId};
 use std::ops::Range;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The ring on the heap engine, configured as in a campaign.
+//! The ring on the heap engine, configured as in a search.
 //!
 //! That includes the RNG, origins, the digest, clocks, an empty fault plan and an empty history,
 //! but no trace. The case is generated once, and each run creates a [`World`] from it.

@@ -7,7 +7,7 @@
 //! | contestant | what it is |
 //! |---|---|
 //! | bare loop | a minimal event loop over the same nodes, as a baseline |
-//! | heap engine | Tribunal's own, configured as in a campaign |
+//! | heap engine | Tribunal's own, configured as in a search |
 //! | madsim | an async executor under `--cfg madsim`: datagrams, calls and streams |
 //! | our network | Tribunal's network, on madsim's executor |
 //! | the shell | the madsim engine: the shell's servers on our network, without checkers |

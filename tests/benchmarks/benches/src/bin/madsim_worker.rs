@@ -7,7 +7,7 @@
 //! dropping a runtime leaks its tasks and is slower.
 //!
 //! `network` carries the same 33 bytes between the same tasks. `shell` runs the ring's nodes as a
-//! campaign does, with codec, digest, origins and the write-ahead log, but without checkers.
+//! search does, with codec, digest, origins and the write-ahead log, but without checkers.
 //!
 //! madsim simulates only under `--cfg madsim`, which the bench sets. Without it this program
 //! measures nothing and says so.

@@ -176,10 +176,10 @@ fn a_repro_travels_and_names_the_file_that_has_changed() {
     let replay = || test.replay(&SavedCase::read(&saved).unwrap(), false).unwrap();
 
     let same = replay();
-    let story = same.story.join("\n");
-    assert_eq!(same.replayed, Replayed::Reproduces, "{story}");
-    assert_eq!(repro::hex(same.outcome.digest), same.expected_digest, "{story}");
-    assert!(!story.contains("  input "), "{story}");
+    let trace = same.story.join("\n");
+    assert_eq!(same.replayed, Replayed::Reproduces, "{trace}");
+    assert_eq!(repro::hex(same.outcome.digest), same.expected_digest, "{trace}");
+    assert!(!trace.contains("  input "), "{trace}");
     fs::write(second.join("greeting"), "good day").unwrap();
     assert_has(&replay().story.join("\n"), &["input    greeting has changed"]);
 }

@@ -67,7 +67,7 @@ pub struct Ruling {
     pub verdict: Verdict,
     /// When the first wrong result was complete. Nothing later can have caused the failure.
     pub decided_at: Option<Duration>,
-    /// What the campaign's report should know about the case.
+    /// What the search's report should know about the case.
     pub facts: Vec<Fact>,
     /// How the case fails with more time, if that differs from the verdict.
     pub later: Option<LaterFailure>,

@@ -213,9 +213,9 @@ impl Assertions {
             Type::Always if !condition => "is false",
             Type::Reachability if !must_hit => "was reached",
             Type::Sometimes if !condition => return,
-            _ => return driver.story().mark(id),
+            _ => return driver.trace().mark(id),
         };
-        driver.story().note(node, &format!("ASSERTION {id:?} {failure}"));
+        driver.trace().note(node, &format!("ASSERTION {id:?} {failure}"));
         let mut message = match driver.evidence().actor(node) {
             Actor::Machine(_) => format!("this assertion {failure} on {}", driver.name(node)),
             Actor::Command(command) => {

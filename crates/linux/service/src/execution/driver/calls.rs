@@ -142,7 +142,7 @@ impl CallsHandle<'_> {
         }
     }
 
-    /// Adds a line for a call to the run's story, for a client that reports no operations.
+    /// Adds a line for a call to the run's trace, for a client that reports no operations.
     pub fn note_turn(self, client: u16, call: u32) {
         let mut state = self.shared.state();
         let node = state.topology.client(client);

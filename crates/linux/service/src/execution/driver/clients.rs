@@ -12,7 +12,7 @@
 //!   do more than load start only after that: see `engine::late_clients`.
 //!
 //! A run only *offers* snapshots: it marks the points from which other runs may be forked. A
-//! *story* is the account of a run that the user reads, with a *column* for each participant.
+//! *trace* is the account of a run that the user reads, with a *column* for each participant.
 
 use super::{Driver, generated};
 use crate::execution::state::driven::RunningCommand;
@@ -51,7 +51,7 @@ impl ClientsHandle<'_> {
         self.shared.state().topology.client_count()
     }
 
-    /// Returns a client's name. The numbers after the last client's name the story's columns for
+    /// Returns a client's name. The numbers after the last client's name the trace's columns for
     /// the final command, the setup and the script.
     pub fn name(self, client: u16) -> String {
         let state = self.shared.state();
@@ -237,7 +237,7 @@ impl ClientsHandle<'_> {
         SAMPLE * IDLE_CALLS / sampled_calls.max(1)
     }
 
-    /// Leaves the clients out of stories, for a test whose clients make no calls.
+    /// Leaves the clients out of traces, for a test whose clients make no calls.
     pub fn hide(self) {
         self.shared.state().driven.hides_clients = true;
     }

@@ -2,7 +2,7 @@
 //!
 //! A command of the *workload* exercises or checks the system from outside, and its *role* says
 //! which it is: a client, the setup, the script or the final command. Other commands run on a
-//! *node*, a machine under test, where faults can kill them. Output normally goes into the *story*,
+//! *node*, a machine under test, where faults can kill them. Output normally goes into the *trace*,
 //! the account of the run that the user reads.
 //!
 //! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
@@ -174,17 +174,17 @@ impl CommandsHandle<'_> {
         }
     }
 
-    /// Like `Machine::exec`, without a line in the story. Returns `None` if the machine is down.
+    /// Like `Machine::exec`, without a line in the trace. Returns `None` if the machine is down.
     pub async fn exec_on(self, node: NodeId, command: &Command) -> Option<Output> {
         self.shared.exec_on(node, command, JobOutput::Logged).await.ok()
     }
 
-    /// Like [`exec_on`](Self::exec_on), but the output stays out of the story.
+    /// Like [`exec_on`](Self::exec_on), but the output stays out of the trace.
     pub async fn exec_quietly(self, node: NodeId, command: &Command) -> Option<Output> {
         self.shared.exec_on(node, command, JobOutput::Quiet).await.ok()
     }
 
-    /// Runs a command of the workload, whose output stays out of the story. Also returns what it
+    /// Runs a command of the workload, whose output stays out of the trace. Also returns what it
     /// has sent and read on each of its connections.
     pub async fn exec_recorded(self, client: Option<u16>, command: &Command) -> Recorded {
         self.record(client, &self.program(command)).await

@@ -9,7 +9,7 @@ use super::Driver;
 use crate::execution::state::agenda::Due;
 use crate::execution::state::driven::Inspection;
 use crate::execution::state::{SharedRun, State};
-use explorer::story::time;
+use explorer::trace::time;
 use kernel::control;
 use node::NodeId;
 use std::future::poll_fn;

@@ -19,12 +19,12 @@
 //! - `recovery_phase`: checking that a system recovers after the heal
 //! - `assertions`: the records of Antithesis's SDKs and of `probe`
 //! - `evidence`: violations, and the evidence that a case has checked something
-//! - `story`: a run's story, and the campaign's statistics
+//! - `trace`: a run's trace, and the search's statistics
 //! - `inspection`: stopping a case for `tribunal exec`
 //!
 //! A *case* is one generated set of calls and faults, and a *run* executes it. The *first run* has
 //! no case: it measures the test, so that cases can be generated. The *heal* ends all faults. A
-//! *story* is the account of a run that the user reads.
+//! *trace* is the account of a run that the user reads.
 //!
 //! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
 //! script and the final command.
@@ -45,7 +45,7 @@ pub(super) mod recovery_phase;
 mod reports;
 mod requests;
 mod services;
-mod story;
+mod trace;
 
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
@@ -79,7 +79,7 @@ pub use recovery_phase::RecoveryHandle;
 pub use reports::{ReportsHandle, Written};
 pub use requests::RequestsHandle;
 pub use services::ServicesHandle;
-pub use story::StoryHandle;
+pub use trace::TraceHandle;
 
 use crate::execution::state::SharedRun;
 use crate::scenario::programs::OPERATION;

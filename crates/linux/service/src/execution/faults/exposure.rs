@@ -56,7 +56,7 @@ impl State {
         let mut payloads = self.trace.events.iter().flat_map(|event| &event.data);
 
         anchors.any(is_stall)
-            && payloads.any(|data| matches!(data, EventData::Story(Meaning::Preemption)))
+            && payloads.any(|data| matches!(data, EventData::Meaning(Meaning::Preemption)))
     }
 
     /// Checks a finished call against `available_during`. `failure` is the reason why the call

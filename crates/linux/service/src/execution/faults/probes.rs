@@ -75,7 +75,7 @@ impl State {
             return false;
         }
 
-        // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
+        // A failure's printed trace shows every `Fault` event. To keep it short, use `Fault` only
         // if the case explicitly lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };
         self.findings.add(Fact::Buggify(site.to_owned()));

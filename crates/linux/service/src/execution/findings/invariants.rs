@@ -10,7 +10,7 @@ use crate::execution::state::invariants::{Claimed, Comparison, Conflict};
 use crate::execution::state::topology::Topology;
 use checkers::Verdict;
 use explorer::output::one_line;
-use explorer::story::time;
+use explorer::trace::time;
 use history::clip::clip;
 use node::NodeId;
 use probe::Shape;

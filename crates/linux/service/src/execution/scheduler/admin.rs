@@ -1,4 +1,4 @@
-//! Runs a test's `admin` commands in a tour (see `tour`), and aims faults at them.
+//! Runs a test's `admin` commands in a failover run (see `failover_run`), and aims faults at them.
 //!
 //! A maintenance command can go wrong in two ways:
 //!

@@ -64,11 +64,11 @@ impl Scheduler {
             clients.retain(|client| reaches(&self.shared.state(), *client));
         }
 
-        // A tour's `visitor` client may reach both sides of a partition. Save it for calls to the
-        // side that is cut off.
+        // A failover run's `visitor` client may reach both sides of a partition. Save it for calls
+        // to the side that is cut off.
         let cuts = || self.outages.iter().filter(|outage| outage.is(FaultKind::Cut));
         let is_far = cuts().count() > 0 && cuts().all(|cut| !cut.nodes.contains(&to));
-        if self.tour.is_some() && is_far && clients.len() > 1 {
+        if self.failover_run.is_some() && is_far && clients.len() > 1 {
             clients.retain(|client| Some(self.client(*client)) != self.visitor());
         }
 

@@ -1,6 +1,7 @@
-//! Rounds for a leader that does not know that it has been replaced. `tour` defines the terms.
+//! Rounds for a leader that does not know that it has been replaced. `failover_run` defines the
+//! terms.
 //!
-//! An ordinary round of a tour treats every victim alike, and so misses two kinds of bugs:
+//! An ordinary round of a failover run treats every victim alike, and so misses two kinds of bugs:
 //!
 //! - A leader that was paused answers a read from its old state. In an ordinary round, a client
 //!   that tries every host leaves updates queued at the paused leader. On resuming, the leader
@@ -10,9 +11,9 @@
 //!
 //! Only tests with `servers` have these rounds, because a Rust test has too few calls for them.
 //!
-//! *Blind* clients are programs that choose their own servers. They get no tour, because their
-//! failures do not reveal an outage. Instead, some of their runs just partition the leader for
-//! longer than a short election timeout.
+//! *Blind* clients are programs that choose their own servers. They get no failover run, because
+//! their failures do not reveal an outage. Instead, some of their runs just partition the leader
+//! for longer than a short election timeout.
 
 use super::{MILLISECOND, Scheduler, odds};
 use crate::scenario::roles::CallRole as Role;

@@ -1,15 +1,15 @@
 //! Prepares a random case for the scheduler, and turns its decisions into a case that replays.
 //!
 //! The *draft* has what the scheduler takes from the random case: its operations, its bounds and
-//! its period of faults. A *tour* is a scheduled run that takes each machine out in turn.
+//! its period of faults. A *failover run* is a scheduled run that takes each machine out in turn.
 
 use super::{KEY, MILLISECOND, odds};
 use crate::execution::state::State;
 use crate::execution::state::faults::Adversary;
 use crate::execution::state::input::Decisions;
-use crate::execution::state::order::{Draft, TourBounds};
+use crate::execution::state::order::{Draft, FailoverBounds};
 use crate::scenario::starts::is_wrong_clock;
-use crate::scenario::{ServiceCase, tours};
+use crate::scenario::{ServiceCase, failover_runs};
 use crate::test::Test;
 use explorer::Data;
 use explorer::simulator::{Brief, Scheduled};
@@ -22,8 +22,8 @@ const FAULT_PERIOD: Duration = Duration::from_secs(20);
 /// The longest wait for a failover, unless the test sets that period. Redis Sentinel and Patroni
 /// need over 30 s by default.
 const FAILOVER_WAIT: Duration = Duration::from_secs(60);
-/// A tour has time for this many such waits, unless the test sets that period.
-const WAITS_PER_TOUR: u32 = 3;
+/// A failover run has time for this many such waits, unless the test sets that period.
+const WAITS_PER_RUN: u32 = 3;
 
 impl Draft {
     /// Takes the operations out of a case, and removes all generic faults but wrong clocks.
@@ -43,11 +43,12 @@ impl Draft {
             case.network = case.network.calm();
         }
 
-        let tour = tours::is_tour(case, test).then(|| TourBounds {
+        let failover_run = failover_runs::is_failover_run(case, test).then(|| FailoverBounds {
             own_kinds: take_aimed_kinds(case),
             failover_wait: test.times.fault_period.unwrap_or(FAILOVER_WAIT),
         });
-        let usual = if tour.is_some() { WAITS_PER_TOUR * FAILOVER_WAIT } else { FAULT_PERIOD };
+        let usual =
+            if failover_run.is_some() { WAITS_PER_RUN * FAILOVER_WAIT } else { FAULT_PERIOD };
         let period = test.times.fault_period.unwrap_or(usual);
         case.heal_at += period;
         case.end_at += period;
@@ -57,7 +58,7 @@ impl Draft {
             ops,
             quota: test.programs().map(|programs| programs.operations),
             servers: test.servers().map(str::to_owned),
-            tour,
+            failover_run,
             period,
             idle_limit,
             decisions_left,
@@ -128,9 +129,10 @@ impl Draft {
     }
 }
 
-/// Removes from a case the service faults that a tour times by itself, and returns their kinds.
+/// Removes from a case the service faults that a failover run times by itself, and returns their
+/// kinds.
 fn take_aimed_kinds(case: &mut ServiceCase) -> Faults {
-    let aimed = case.faults.extract_if(.., |fault| tours::aims(fault));
+    let aimed = case.faults.extract_if(.., |fault| failover_runs::aims(fault));
     aimed.fold(Faults::NONE, |kinds, fault| kinds.with(fault.kind.kind()))
 }
 

@@ -93,7 +93,8 @@ impl Outage {
 
 impl Scheduler {
     pub(super) fn allows(&self, kind: FaultKind) -> bool {
-        let own_kinds = self.draft.tour.map(|tour| tour.own_kinds).unwrap_or_default();
+        let own_kinds =
+            self.draft.failover_run.map(|failover_run| failover_run.own_kinds).unwrap_or_default();
         self.draft.bounds.kinds.and(own_kinds).has(kind)
     }
 

@@ -1,8 +1,8 @@
-//! The round of a tour that replaces a member.
+//! The round of a failover run that replaces a member.
 //!
-//! The member leaves during an update, and the others play an ordinary round (see `tour`) without
-//! it. That round can restart a server whose log contains the removal. Then the member joins again,
-//! and later is the victim of a round of its own.
+//! The member leaves during an update, and the others play an ordinary round (see `failover_run`)
+//! without it. That round can restart a server whose log contains the removal. Then the member
+//! joins again, and later is the victim of a round of its own.
 //!
 //! This file only times the fault. `faults::operator` carries it out, in a replay too.
 

@@ -11,7 +11,7 @@
 //!
 //! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
-//! - `tour`: rounds that wait for a failover, however long it takes
+//! - `failover_run`: rounds that wait for a failover, however long it takes
 //! - `deposed`: rounds for a leader that does not know that it has been replaced
 //! - `stranded`: the round for an update that reaches only one server
 //! - `admin`: operators' commands, and faults that are aimed at them
@@ -29,6 +29,7 @@ mod admin;
 mod calls;
 mod deposed;
 mod draft;
+mod failover_run;
 mod faults;
 mod idle;
 mod members;
@@ -39,7 +40,6 @@ mod stranded;
 mod style;
 #[cfg(test)]
 mod tests;
-mod tour;
 
 use super::state::agenda::Due;
 use super::state::order::Draft;
@@ -48,6 +48,7 @@ use crate::job::CUT_SHORT;
 use crate::scenario::roles::{self, CallRole};
 use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;
+use failover_run::FailoverRun;
 use faults::Outage;
 use node::{NodeId, Rng, mix};
 use odds::Percent;
@@ -59,7 +60,6 @@ use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 use style::Style;
-use tour::Tour;
 use world::parts::nanos;
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -84,8 +84,8 @@ struct Scheduler {
     draft: Draft,
     rng: Rng,
     style: Style,
-    /// Set if the run is a tour.
-    tour: Option<Tour>,
+    /// Set if the run is a failover run.
+    failover_run: Option<FailoverRun>,
     /// Whether each round is a crash and then a power loss.
     relapses: bool,
     /// Whether some of the last calls race with the close of an idle connection.
@@ -142,16 +142,16 @@ impl Scheduler {
         let relapse_one_in = odds::RELAPSE_ONE_IN * if draft.quota.is_some() { 1 } else { 2 };
         let nodes = Vec::from_iter((0..case.nodes.len() as u16).map(NodeId));
         let names = case.nodes.iter().map(|node| &node.name);
-        let style = match draft.tour {
-            Some(_) => Style::of_tour(&mut rng, draft.bounds.kinds),
+        let style = match draft.failover_run {
+            Some(_) => Style::of_failover_run(&mut rng, draft.bounds.kinds),
             None => Style::draw(&mut rng, draft.bounds.kinds, nodes.len()),
         };
 
         Self {
             style,
-            tour: draft.tour.map(|bounds| Tour::new(bounds, &nodes)),
+            failover_run: draft.failover_run.map(|bounds| FailoverRun::new(bounds, &nodes)),
             relapses: mix(KEY, case.seed.0).is_multiple_of(relapse_one_in),
-            races_idle_timers: races_idle_timers(&case) && draft.tour.is_none(),
+            races_idle_timers: races_idle_timers(&case) && draft.failover_run.is_none(),
             rng,
             servers: draft
                 .servers

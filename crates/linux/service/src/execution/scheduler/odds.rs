@@ -1,8 +1,8 @@
 //! The probabilities that are the same in every scheduled run. `style` has those that vary.
 //!
 //! The doc of each `Percent` constant states the event that has this probability. A *victim* is the
-//! node that a round's fault hits, and a *trap* is a restart at a system call. `rounds` and `tour`
-//! describe the rounds.
+//! node that a round's fault hits, and a *trap* is a restart at a system call. `rounds` and
+//! `failover_run` describe the rounds.
 
 use node::Rng;
 
@@ -53,7 +53,7 @@ pub(super) const READ_VICTIM_FIRST: Percent = Percent(50);
 /// A call that is meant for a follower goes straight to the leader.
 pub(super) const SKIP_FOLLOWER: Percent = Percent(85);
 
-/// A tour's victim gets stalled syncs or loses data, if the case has that kind of fault.
+/// A failover run's victim gets stalled syncs or loses data, if the case has that kind of fault.
 pub(super) const DRIVE_FAULT: Percent = Percent(65);
 /// A victim that loses data restarts with the damage at once, without an outage before.
 pub(super) const DAMAGE_AT_ONCE: Percent = Percent(40);
@@ -69,14 +69,14 @@ pub(super) const CROWD: Percent = Percent(25);
 pub(super) const BURST: Percent = Percent(25);
 /// A leader's round that has no burst pauses the leader where no client reaches it.
 pub(super) const HIDDEN_PAUSE: Percent = Percent(30);
-/// A tour ends with an update that reaches only one server.
+/// A failover run ends with an update that reaches only one server.
 pub(super) const STRANDED_UPDATE: Percent = Percent(50);
 /// That server is cut off at its first write to its disk, and not at one of its sends.
 pub(super) const STRAND_AT_WRITE: Percent = Percent(75);
 /// It then loses power, and so the messages that it could not deliver.
 pub(super) const DROP_QUEUED_MESSAGES: Percent = Percent(50);
 
-/// A tour's fault is aimed at an `admin` command, and not at an update.
+/// A failover run's fault is aimed at an `admin` command, and not at an update.
 pub(super) const AIM_AT_ADMIN: Percent = Percent(50);
 /// The fault that follows such a command, or a member's removal, ends the victim's process.
 pub(super) const STOP_AFTER_OPERATOR: Percent = Percent(75);

@@ -37,8 +37,8 @@ impl Scheduler {
         self.reserved = reserve.min(self.calls_left);
         self.calls_left -= self.reserved;
 
-        match self.tour {
-            Some(_) => self.take_tour().await,
+        match self.failover_run {
+            Some(_) => self.fail_each_over().await,
             None => self.play_rounds().await,
         }
         self.calls_left += std::mem::take(&mut self.reserved);
@@ -70,7 +70,7 @@ impl Scheduler {
         self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);
 
         self.settle().await;
-        match self.tour {
+        match self.failover_run {
             Some(_) => self.persist(Role::Update).await,
             None => self.insist(Role::Update).await,
         };

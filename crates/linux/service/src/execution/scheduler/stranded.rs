@@ -1,4 +1,5 @@
-//! The round for an update that reaches only the server that got it. `tour` defines the terms.
+//! The round for an update that reaches only the server that got it. `failover_run` defines the
+//! terms.
 //!
 //! Such a *stranded* update has an unknown outcome, so reads may show it or not. But once one has
 //! shown it, all later ones must. A quorum read that does not write its value back breaks that

@@ -85,8 +85,9 @@ impl Style {
         }
     }
 
-    /// Draws the odds of a tour's faults. The tour decides the other steps of its rounds.
-    pub(super) fn of_tour(rng: &mut Rng, allowed: Faults) -> Self {
+    /// Draws the odds of a failover run's faults. The failover run decides the other steps of its
+    /// rounds.
+    pub(super) fn of_failover_run(rng: &mut Rng, allowed: Faults) -> Self {
         let allowed = allowed.only(AIMED_KINDS);
         Self {
             kinds: draw_kinds(rng, allowed, &[Cut, Cut, Pause, Pause, Crash, PowerLoss]),

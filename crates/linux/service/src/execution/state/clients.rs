@@ -117,7 +117,7 @@ impl Clients {
     }
 
     /// Returns the origin to give a new event: the latest client call, if any call is in progress.
-    /// This matters because a failure's printed story favors events that a call caused.
+    /// This matters because a failure's printed trace favors events that a call caused.
     pub(in crate::execution) fn cause(&self) -> Option<Origin> {
         self.lines.last().filter(|_| self.are_busy()).map(|line| Origin::Call(line.call))
     }

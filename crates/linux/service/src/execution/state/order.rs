@@ -224,8 +224,8 @@ pub(in crate::execution) struct Draft {
     pub(in crate::execution) quota: Option<u16>,
     /// The group of machines that client programs are told to call.
     pub(in crate::execution) servers: Option<String>,
-    /// Set if the case is a [tour](crate::scenario::tours).
-    pub(in crate::execution) tour: Option<TourBounds>,
+    /// Set if the case is a [failover run](crate::scenario::failover_runs).
+    pub(in crate::execution) failover_run: Option<FailoverBounds>,
     /// The longest period of faults.
     pub(in crate::execution) period: Duration,
     /// How long the machines can idle at an acceptable cost, if the clients are programs.
@@ -236,10 +236,10 @@ pub(in crate::execution) struct Draft {
     pub(in crate::execution) unlisted_faults: Option<Faults>,
 }
 
-/// The limits of a tour.
+/// The limits of a failover run.
 #[derive(Clone, Copy)]
-pub(in crate::execution) struct TourBounds {
-    /// The kinds of service faults that the tour may inject.
+pub(in crate::execution) struct FailoverBounds {
+    /// The kinds of service faults that the failover run may inject.
     pub(in crate::execution) own_kinds: Faults,
     /// The longest wait for one failover.
     pub(in crate::execution) failover_wait: Duration,

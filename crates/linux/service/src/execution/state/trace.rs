@@ -236,7 +236,7 @@ impl Transfer {
     pub(in crate::execution) fn mean(&mut self, events: &mut [RunEvent], meaning: Meaning) {
         let meaning = *self.meaning.get_or_insert(meaning);
         if self.is_traced {
-            events[self.index].data = Some(EventData::Story(meaning));
+            events[self.index].data = Some(EventData::Meaning(meaning));
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::narration::Meaning;
-use explorer::story::parts::{FxHashSet, Rank};
+use explorer::trace::parts::{FxHashSet, Rank};
 use world::parts::Tag;
 use world::{EventKind, Fault, FaultKind, Faults, Origin, TraceEvent};
 

@@ -12,7 +12,7 @@
 
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::narration::exchanges::Placed;
-use explorer::story::parts::{FxHashMap, FxHashSet};
+use explorer::trace::parts::{FxHashMap, FxHashSet};
 use history::Intent;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};

@@ -5,7 +5,7 @@
 use super::{Chooser, Reason, is_operation};
 use crate::narration::without_digits;
 use explorer::output::one_line;
-use explorer::story::parts::{FxHashSet, Line, Rank, log_events};
+use explorer::trace::parts::{FxHashSet, Line, Rank, log_events};
 use serde_json::Value;
 use world::{EventKind, TraceEvent};
 

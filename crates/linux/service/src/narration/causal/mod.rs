@@ -32,7 +32,7 @@ use super::exchanges::{self, Placed};
 use super::without_digits;
 use super::{Annotations, Meaning};
 use explorer::Record;
-use explorer::story::parts::{FxHashMap, FxHashSet, Line, Rank, Row};
+use explorer::trace::parts::{FxHashMap, FxHashSet, Line, Rank, Row};
 use std::collections::BTreeMap;
 use world::parts::Tag;
 use world::{EventKind, Fault, Origin, TraceEvent};

@@ -7,8 +7,8 @@
 use super::decoded::{Interest, is_final};
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::narration::exchanges::BURST_GAP;
-use explorer::story::parts::{FxHashMap, FxHashSet, clip};
-use explorer::story::servers;
+use explorer::trace::parts::{FxHashMap, FxHashSet, clip};
+use explorer::trace::servers;
 use world::{EventKind, TraceEvent};
 
 /// A system is *quiet* once this many nanoseconds have passed since the last operation, fault or

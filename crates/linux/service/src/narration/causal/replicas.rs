@@ -6,7 +6,7 @@
 
 use super::{Chooser, Reason, is_operation};
 use crate::narration::without_digits;
-use explorer::story::parts::FxHashSet;
+use explorer::trace::parts::FxHashSet;
 use world::EventKind;
 use world::parts::Tag;
 

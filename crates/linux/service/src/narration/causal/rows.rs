@@ -6,8 +6,8 @@
 use super::opaque::clip_message;
 use super::{Chooser, Reason, is_operation};
 use crate::narration::exchanges::{Chosen, add_replies};
-use explorer::story::parts::{FxHashMap, LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH, clip};
-use explorer::story::plural;
+use explorer::trace::parts::{FxHashMap, LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH, clip};
+use explorer::trace::plural;
 use world::EventKind;
 use world::parts::Tag;
 

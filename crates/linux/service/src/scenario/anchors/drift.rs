@@ -9,7 +9,7 @@ use super::{Anchor, Timeline};
 use crate::scenario::config::Preemption;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, anchors, faults};
-use explorer::simulator::Traced;
+use explorer::simulator::RunResult;
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use world::{Edge, Origin, Place};
@@ -18,7 +18,7 @@ use world::{Edge, Origin, Place};
 const MAX_LISTED: usize = 4;
 
 /// Describes each fault and preemption whose event did not happen, and what happened instead.
-pub(crate) fn lost_anchors(case: &ServiceCase, traced: &Traced) -> Vec<String> {
+pub(crate) fn lost_anchors(case: &ServiceCase, traced: &RunResult) -> Vec<String> {
     let run = Timeline::new(case, traced);
     anchors::of(case).filter_map(|anchor| describe_if_lost(anchor, case, &run)).collect()
 }
@@ -61,7 +61,7 @@ fn describe_if_lost(anchor: &Anchor, case: &ServiceCase, run: &Timeline) -> Opti
 }
 
 /// Returns the last effect before each fault or listed preemption that has no anchor.
-pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String, String> {
+pub(crate) fn witnesses(case: &ServiceCase, traced: &RunResult) -> BTreeMap<String, String> {
     let run = Timeline::new(case, traced);
     let last = |at, node: NodeId, thread: Option<u32>| {
         let mut earlier =

@@ -8,7 +8,7 @@ use crate::scenario::config::{LostWrite, Preemption};
 use crate::scenario::event::{EventData, RunData};
 use crate::scenario::races::Survey;
 use crate::scenario::{ServiceCase, names, role};
-use explorer::simulator::Traced;
+use explorer::simulator::RunResult;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -75,7 +75,7 @@ pub struct Transmission {
 pub struct Invocation {
     /// Its time, in nanoseconds.
     pub at: u64,
-    /// The operation, as a story shows it.
+    /// The operation, as a trace shows it.
     pub text: String,
 }
 
@@ -121,7 +121,7 @@ pub(in crate::scenario) struct Timeline {
 }
 
 impl Timeline {
-    pub(in crate::scenario) fn new(case: &ServiceCase, run: &Traced) -> Self {
+    pub(in crate::scenario) fn new(case: &ServiceCase, run: &RunResult) -> Self {
         let groups = names(&case.nodes);
         let nodes = (0..groups.len() as u16).map(|node| role(&groups, NodeId(node)));
         let hosts =

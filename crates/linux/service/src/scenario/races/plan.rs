@@ -6,7 +6,7 @@
 //! until the others have run as far as they can, so no other choice is left (Emmi, Qadeer and
 //! Rakamarić, "Delay-Bounded Scheduling", POPL 2011).
 //!
-//! The tree grows only as far as a campaign gets. It depends only on the code, so all shards and
+//! The tree grows only as far as a search gets. It depends only on the code, so all shards and
 //! `--seed` find the same case at each position.
 
 use super::{USUAL_DELAY_US, listed_breakpoints};
@@ -47,7 +47,7 @@ pub(crate) struct Survey {
     pub(crate) is_cut_short: bool,
 }
 
-/// How far a campaign has come.
+/// How far a search has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Coverage {
     /// The number of meetings in the run without preemptions.
@@ -156,7 +156,7 @@ impl Plan {
         tree
     }
 
-    /// Returns the seed of a campaign's case, if that is from the plan.
+    /// Returns the seed of a search's case, if that is from the plan.
     ///
     /// # Errors
     /// Otherwise returns the case's index among the random ones.
@@ -183,7 +183,7 @@ impl Plan {
         Some(case_with(service, position, tree.schedules.get(position)?))
     }
 
-    /// Says how far a campaign has come, which has run the plan's first `done` cases.
+    /// Says how far a search has come, which has run the plan's first `done` cases.
     pub(crate) fn coverage(&self, service: &Service, done: usize) -> Coverage {
         self.grown(service, done).coverage(done)
     }

@@ -7,7 +7,7 @@
 //! recorded, and its serial runs succeed and agree. [`passes`] has more terms.
 //!
 //! The *sweep* tries a fault or a *hold* (a delay) at each message and disk write of a request. A
-//! journey has far more such cases than `[requests]`, and most bugs are at a commit. So a campaign
+//! journey has far more such cases than `[requests]`, and most bugs are at a commit. So a search
 //! has three parts, and by default runs only the first:
 //!
 //! 1. The *first pass* has holds and faults only at commits, for a bounded number of pairs.
@@ -96,7 +96,7 @@ enum Lookup<'a> {
     },
 }
 
-/// The plan of a journey's cases, which grows as the campaign goes on.
+/// The plan of a journey's cases, which grows as the search goes on.
 pub(crate) struct JourneySweep {
     scenes: Scenes,
     pairs: Pairs,
@@ -315,7 +315,7 @@ impl Sweep for JourneySweep {
         most_similar(&renamed, || self.cases_like(service, saved).unwrap_or_default())
     }
 
-    fn campaign_length(&self, service: &Service, seeds: u64) -> u64 {
+    fn search_length(&self, service: &Service, seeds: u64) -> u64 {
         // With 0 seeds, the test leaves the length to the sweep. A sweep without any case has
         // nothing to test, whatever the test asks for.
         if seeds > 0 && self.plan_until(service, 0) > 0 {

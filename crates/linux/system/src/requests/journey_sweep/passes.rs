@@ -101,7 +101,7 @@ impl PlannedCase {
 }
 
 /// Plans the likeliest cases of a visible write: it races with a copy of itself, and gets faults at
-/// its commits. A campaign runs these for all writes before any other case.
+/// its commits. A search runs these for all writes before any other case.
 pub(super) fn plan_write_alone(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
     let Write { traced, index, .. } = &scene.own;
     let mut cases = Vec::from_iter(retry(service, traced));

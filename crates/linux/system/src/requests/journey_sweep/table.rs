@@ -1,4 +1,4 @@
-//! Reports what a campaign has done with each write of a journey, and what it has left out.
+//! Reports what a search has done with each write of a journey, and what it has left out.
 //!
 //! A write that was not tested turns a pass into an unknown verdict, unless `allow_unchecked` names
 //! the write. A write whose effect no read shows is only listed in the table, because nearly every
@@ -10,7 +10,7 @@ use super::passes::MAX_COMMITS;
 use super::scenes::{Obstacle, Partner, Scene, journey};
 use super::{JourneySweep, Round, StageId};
 use crate::sweep::steps;
-use explorer::story::plural;
+use explorer::trace::plural;
 use explorer::{Field, field};
 use serde::Serialize;
 use serial_oracle::Survey;
@@ -28,7 +28,7 @@ struct Row {
     result: String,
 }
 
-/// How far a campaign has got with a write.
+/// How far a search has got with a write.
 #[derive(Clone, Copy, PartialEq)]
 enum Reach {
     /// Some of the cases that test the write alone have not run.
@@ -39,7 +39,7 @@ enum Reach {
     All,
 }
 
-/// How far a campaign has got with the first pass.
+/// How far a search has got with the first pass.
 struct Progress<'a> {
     sweep: &'a JourneySweep,
     tallies: &'a Tallies,
@@ -73,7 +73,7 @@ impl<'a> Progress<'a> {
         self.is_planned && self.tallies.cases >= self.length
     }
 
-    /// Returns how far the campaign has got with the write that has this index and name.
+    /// Returns how far the search has got with the write that has this index and name.
     fn reach(&self, index: usize, name: &str) -> Reach {
         let own_stage = self.sweep.stage_cell(StageId { round: Round::Own, write: index });
         let own_cases = own_stage.get().map(|stage| stage.cases.len().max(1) as u64);
@@ -165,7 +165,7 @@ impl Report {
     }
 }
 
-/// Returns the report of a campaign: its table and warnings, and what keeps it from passing.
+/// Returns the report of a search: its table and warnings, and what keeps it from passing.
 pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies) -> Account {
     let progress = Progress::of(sweep, tallies);
     let Progress { length, is_planned, .. } = progress;
@@ -303,7 +303,7 @@ fn ranges(numbers: &[usize]) -> String {
     if numbers.is_empty() { "none".to_owned() } else { Vec::from_iter(runs).join(", ") }
 }
 
-/// Formats the line that says how far the campaign has got. `length` is the number of cases in the
+/// Formats the line that says how far the search has got. `length` is the number of cases in the
 /// first pass, or `None` until all of that pass is planned.
 fn swept(sweep: &JourneySweep, length: Option<u64>, tallies: &Tallies) -> Field {
     let share = |done: u64, all: u64| {

@@ -45,7 +45,7 @@ impl Requester<'_> {
         let is_call = turn.is_some();
         let operation = driver.calls().begin(client, turn, format!("{function}{again}"));
         if is_call {
-            driver.story().cite(operation.id());
+            driver.trace().cite(operation.id());
         }
 
         let mut reply = match self.run.scene.get() {
@@ -71,7 +71,7 @@ impl Requester<'_> {
             reply.server_log = driver.requests().server_log(start);
         }
 
-        // The story shows the reply on one line. For recovery, a refusal is an answer too.
+        // The trace shows the reply on one line. For recovery, a refusal is an answer too.
         let words = masked(&format!("{} {:.MAX_SHOWN$}", reply.summary, reply.text));
         let text = one_line(&Vec::from_iter(words.split_whitespace()).join(" "));
         let (response, result) = match reply.outcome {

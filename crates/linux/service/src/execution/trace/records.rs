@@ -1,0 +1,281 @@
+//! Adds events and the kernel's records to a run's trace.
+//!
+//! The kernel keeps a *record* of each system call that matters, and of each fault that it injects.
+//! The trace *catches up* with those before each event of the harness's own, so that it stays in
+//! order. Every record is part of the digest, but only some become events. A send or a receive
+//! between two machines also becomes a *transfer*.
+
+use crate::evidence::Fact;
+use crate::execution::state::State;
+use crate::execution::state::trace::{Carrier, Transfer};
+use crate::narration::Meaning;
+use crate::scenario::event::EventData;
+use crate::scenario::faults;
+use checkers::Verdict;
+use kernel::{Activity, PacketFault, Record};
+use node::NodeId;
+use std::hash::Hash;
+use std::time::Duration;
+use world::parts::{Syscall, Tag};
+use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
+
+impl State {
+    /// Adds an event from the harness, rather than the kernel, to the trace. `about` is hashed into
+    /// the digest with it.
+    pub(in crate::execution) fn note(
+        &mut self,
+        what: EventKind,
+        node: NodeId,
+        origin: Option<Origin>,
+        about: &impl Hash,
+        text: impl FnOnce() -> String,
+    ) {
+        self.catch_up();
+        self.add(
+            TraceEvent { origin, ..TraceEvent::new(kernel::now(), node, what, text()) },
+            about,
+        );
+    }
+
+    /// Moves the kernel's pending records into the trace.
+    pub(in crate::execution) fn catch_up(&mut self) {
+        let mut records = self.trace.take_records();
+        for record in records.drain(..) {
+            self.add_record(record);
+        }
+        self.trace.recycle(records);
+    }
+
+    /// Adds one of the kernel's records to the digest and, if `has_event` accepts it, to the
+    /// events.
+    fn add_record(&mut self, mut record: Record) {
+        let Record { at, activity, payload, .. } = record;
+        if activity == Activity::Send && record.peer == Some(self.topology.body_machine()) {
+            self.findings.collector.respond(at, at);
+        }
+        if activity == Activity::Send && record.peer.is_some() {
+            self.findings.add(Fact::Traffic);
+        }
+
+        let node = self.topology.column(record.machine);
+        let peer = record.peer.and_then(|peer| self.topology.column(peer));
+        let address = node.zip(peer).map(|(from, to)| {
+            let origin = self.trace.latest_call.map_or(Origin::Boot(from.0), Origin::Call);
+            Address { from, to, origin, nth: record.packet }
+        });
+
+        let mut origin = None;
+        let what = match activity {
+            Activity::Write => EventKind::Persist,
+            Activity::Sync => EventKind::Force,
+            Activity::Send => EventKind::Send,
+            Activity::Receive => EventKind::Receive,
+            Activity::Create | Activity::Rename | Activity::Unlink => EventKind::Mark,
+            Activity::Preempt | Activity::Output => EventKind::Mark,
+            Activity::Error | Activity::Hold => EventKind::Fault,
+            // Unlike a hold (an injected delay), a stall can make correct code fail, as a pause of
+            // the receiver would. So it is recorded as a pause.
+            Activity::Stall => {
+                self.note_injection_at(at, world::FaultKind::Pause, &[], false);
+                EventKind::Fault
+            }
+            Activity::Break(id)
+            | Activity::Answer(id)
+            | Activity::Lookup(id)
+            | Activity::FullBuffer(id) => {
+                origin = Some(Origin::Fault(id));
+                self.add_service_fault(id, node, peer, &mut record)
+            }
+            Activity::Packet(fault, index) => {
+                let ends = node.into_iter().chain(peer);
+                self.faults.packet_fault_at.extend(ends.map(|end| (end, at)));
+                origin = self.add_packet_fault(address, fault, index, &mut record);
+                // A trace shows every `Fault` event, so random packet faults are recorded as marks.
+                if origin.is_some() { EventKind::Fault } else { EventKind::Mark }
+            }
+        };
+
+        let node = node.filter(|node| self.has_event(activity, *node, peer));
+        if let Some(address) = address {
+            self.add_transfer(&mut record, address, node.is_some());
+        }
+
+        let Some(node) = node else {
+            self.trace.hash(&(activity, &record.text, payload));
+            return;
+        };
+        // The text of a fault on a connection already names the peer.
+        let peer = match activity {
+            Activity::Break(_) | Activity::Answer(_) => None,
+            _ => peer,
+        };
+        let event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &record.text) };
+        self.add_record_event(event, record);
+    }
+
+    /// Returns whether a record of this machine becomes an event.
+    fn has_event(&self, activity: Activity, node: NodeId, peer: Option<NodeId>) -> bool {
+        match activity {
+            Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
+            Activity::Break(_) | Activity::Answer(_) | Activity::Lookup(_) => true,
+            Activity::Send | Activity::Receive if peer.is_none() => false,
+            // A client's calls and results are traced separately, and the test's body is not.
+            _ => self.topology.is_node(node),
+        }
+    }
+
+    /// Records that a fault on a connection or a name takes effect, and adds the peer to the
+    /// record's text. Returns the kind of its event: only its first effect counts as a fault.
+    fn add_service_fault(
+        &mut self,
+        id: u32,
+        node: Option<NodeId>,
+        peer: Option<NodeId>,
+        record: &mut Record,
+    ) -> EventKind {
+        let at = record.at;
+        let is_answer = record.activity == Activity::Answer(id);
+        if is_answer {
+            self.faults.service.answered.extend(peer);
+        }
+        if let Some((one, other)) = node.zip(peer)
+            && self.input.test.has_driver()
+        {
+            self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
+        }
+
+        if let Some(peer) = record.peer {
+            let peer = self.topology.peer_name(peer);
+            record.text = match is_answer {
+                true => format!("{}, for {peer}{}", record.text, self.describe_repeats(id)),
+                false => format!("connection with {peer} {}", record.text),
+            };
+        }
+        if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }
+    }
+
+    /// Moves a record's message, if it has one, into a new transfer. `is_traced` says that the
+    /// record also becomes an event, which must be the next one.
+    fn add_transfer(&mut self, record: &mut Record, address: Address, is_traced: bool) {
+        let Some(message) = record.message.take() else { return };
+        if let Some(bytes) = record.json.take() {
+            self.trace.keep_json(Carrier::Send(self.trace.transfers.len()), bytes);
+        }
+
+        self.trace.transfers.push(Transfer {
+            index: self.trace.events.len(),
+            at: record.at,
+            is_send: record.activity == Activity::Send,
+            is_traced,
+            message,
+            text: if is_traced { String::new() } else { record.text.clone() },
+            excerpt: record.excerpt.take(),
+            address,
+            meaning: None,
+        });
+        self.note_reply();
+    }
+
+    /// Appends the event of a record, and updates the counters and the findings that it affects.
+    fn add_record_event(&mut self, mut event: TraceEvent, record: Record) {
+        let Record { activity, text, file, json, payload, number, .. } = record;
+        let index = self.trace.events.len();
+        if let Some((bytes, file)) = json.zip(file.as_ref()) {
+            self.trace.keep_json(Carrier::Write(index, file.clone()), bytes);
+        }
+        self.trace.records.push((index, number, file));
+
+        match activity {
+            Activity::Send => {
+                self.trace.sent += 1;
+                // A machine that serves a client has started.
+                let is_reply = event.peer.is_some_and(|peer| !self.topology.is_node(peer));
+                self.topology[event.node].was_ready |= is_reply && !self.input.is_first_run();
+            }
+            Activity::Preempt => self.trace.preempted.push(index),
+            Activity::Error => self.findings.add(Fact::IoError),
+            Activity::Stall => event.tag = Some(Tag::Stall),
+            Activity::Output => {
+                event.tag = Some(Tag::Log);
+                if self.waiters.awaits_output {
+                    self.notify();
+                }
+            }
+            _ => {}
+        }
+
+        self.add(event, &(&text, payload));
+        if let Some(data) = payload_of(activity) {
+            self.trace.tag(data);
+        }
+    }
+
+    /// Returns the text that announces the repeats of an `error_reply` fault. Only the fault's
+    /// first event has it.
+    fn describe_repeats(&self, id: u32) -> String {
+        let is_first = self.faults.service.started().get(&id).is_some_and(|fault| !fault.has_hit);
+        let fault = self.input.service_fault(id);
+        match fault.and_then(|mut kind| faults::repeats(&mut kind).copied()) {
+            Some(repeats @ 1..) if is_first => format!(", and up to {repeats} more with 503"),
+            _ => String::new(),
+        }
+    }
+
+    /// Records a fault on a packet, and adds it to the packet's description.
+    ///
+    /// `index` is the fault's position in the plan, or `None` for a random fault. Returns the
+    /// origin of a planned fault, and `None` for a random one.
+    fn add_packet_fault(
+        &mut self,
+        address: Option<Address>,
+        fault: PacketFault,
+        index: Option<usize>,
+        Record { at, text, .. }: &mut Record,
+    ) -> Option<Origin> {
+        let kind = match fault {
+            PacketFault::Delay(by) => Kind::Delay { by: Duration::from_nanos(by) },
+            PacketFault::Loss => Kind::Loss,
+        };
+        let until = match fault {
+            PacketFault::Delay(by) => {
+                format!(", until {}", explorer::trace::time(at.saturating_add(by)))
+            }
+            PacketFault::Loss => String::new(),
+        };
+        *text = format!("{}{until}: {text}", world::describe(&kind));
+
+        let Some(index) = index else {
+            self.trace.drawn.extend(address.map(|address| Drawn { address, kind }));
+            return None;
+        };
+
+        self.faults.plan.strike(index);
+        self.faults.plan.effective(index);
+        Some(Origin::Fault(self.faults.plan.fault(index).id))
+    }
+
+    /// Ends the trace, if that has not happened. The run's verdict is then `verdict`.
+    pub(in crate::execution) fn close_trace(&mut self, verdict: &Verdict) {
+        self.catch_up();
+        self.trace.close(verdict);
+    }
+
+    fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
+        event.incarnation = self.topology.get(event.node).map_or(0, |machine| machine.incarnation);
+        self.trace.push(event, about);
+    }
+}
+
+/// Returns the typed payload of an activity's event, for the scheduler, the shrinker and traces.
+fn payload_of(activity: Activity) -> Option<EventData> {
+    Some(match activity {
+        Activity::Write => EventData::Syscall(Syscall::Write),
+        Activity::Sync => EventData::Syscall(Syscall::Sync),
+        Activity::Create => EventData::Syscall(Syscall::Create),
+        Activity::Rename => EventData::Syscall(Syscall::Rename),
+        Activity::Unlink => EventData::Syscall(Syscall::Unlink),
+        Activity::Send => EventData::Syscall(Syscall::Send),
+        Activity::Hold => EventData::Meaning(Meaning::Preemption),
+        _ => return None,
+    })
+}
