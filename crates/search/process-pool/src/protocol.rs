@@ -11,7 +11,7 @@ use std::io::{self, BufRead, Read as _};
 
 /// The protocol's version. Raise it when a worker of the previous release would misread a request,
 /// or ignore a part of it. The package's version does not tell releases apart.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// The environment variable in which a host names its version. Those of version 1 did not.
 pub(crate) const HOST_VERSION: &str = "TRIBUNAL_PROTOCOL";
