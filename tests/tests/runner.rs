@@ -11,12 +11,12 @@ const HOLDS: &str = include_str!("../../crates/cli/tests/golden.toml");
 /// Returns a repro with status `open`, from a naive protocol.
 fn open() -> String {
     let registry = registry::all();
-    let counterexample = registry.iter().find(|s| s.name().starts_with("naive::register"));
-    let counterexample = counterexample.expect("it is in the registry");
+    let scenario = registry.iter().find(|s| s.name().starts_with("naive::register"));
+    let scenario = scenario.expect("it is in the registry");
     let budget = Budget { first: true, ..Budget::seeds(20_000) };
-    let report = counterexample.explore(&budget, &Progress::default());
+    let report = scenario.explore(&budget, &Progress::default());
     let seed = report.findings.first().expect("a violation").seed;
-    counterexample
+    scenario
         .counterexample(CaseSource::Seed(seed), &CaseOptions::default(), None)
         .expect("it repeats")
         .expect("it fails again")

@@ -123,14 +123,13 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     let name = scenario.name();
     let narrow = &options.narrow;
     let (allowed, marks) = evidence::required(&scenario.shape(), narrow);
-    let on_heap = CaseOptions { engine: None, ..narrow.clone() };
-    let expected_faults =
-        Budget { narrow: on_heap, ..Budget::seeds(1) }.expected_faults(&scenario.shape());
+    let expected_faults = budget(options).expected_faults(&scenario.shape());
 
     let mut missing = None;
     let found = EVIDENCE.with_borrow_mut(|all| {
         let evidence = all.entry(name.clone()).or_default();
-        let mut is_new = |outcome: &Outcome| {
+        // Counts every outcome as evidence, and returns whether it ends the input.
+        let mut observe = |outcome: &Outcome| {
             if let Err(why) = evidence.add(outcome, allowed, marks) {
                 missing = Some(why);
             }
@@ -144,7 +143,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
                 !options.except.iter().any(|known| signature::matches(anomaly, known))
             })
         };
-        run_input(scenario.erased(), narrow, bytes, &mut is_new)
+        run_input(scenario.erased(), narrow, bytes, &mut observe)
     });
     match found {
         Ok(None) => missing.map_or(Ok(()), |why| Err(format!("{name}   UNKNOWN   {why}"))),
@@ -154,6 +153,12 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
             Err(format!("{name}   VIOLATED   a case fails, but cannot be saved: {reason}"))
         }
     }
+}
+
+/// Returns the budget of one case on the heap engine, which runs all of a fuzzer's cases.
+fn budget(options: &FuzzOptions) -> Budget {
+    let narrow = CaseOptions { engine: None, ..options.narrow.clone() };
+    Budget { narrow, except: options.except.clone(), ..Budget::seeds(1) }
 }
 
 fn nondeterminism(name: &str, difference: &str) -> String {
@@ -171,15 +176,16 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
     // when it is interrupted.
     let package = package();
     let root = repro_root(&package, options);
-    let on_heap = CaseOptions { engine: None, ..options.narrow.clone() };
-    let drafts = Drafts::new(&root, &name, &on_heap).despite_stale(scenario.erased());
+    let budget = &budget(options);
+    let drafts = Drafts::new(&root, &name, &budget.narrow).despite_stale(scenario.erased());
     let _retried_after_shrinking = drafts.save(finding);
     eprintln!("{name}: a case fails, shrinking it");
 
-    let budget = &Budget { except: options.except.clone(), ..Budget::seeds(1) };
+    // The test runner shrinks the findings of a search, so this presents the input as one.
     let report = &mut explorer::search::empty_report(&name);
     report.findings.push(finding.clone());
-    let failures = Failures { subject: &OnEngine { scenario, narrow: on_heap }, budget, report };
+    let subject = &OnEngine { scenario, narrow: budget.narrow.clone() };
+    let failures = Failures { subject, budget, report };
     let shrink = |finding: &_| {
         let case = failures.explain(finding, Some(&Effort::default()))?;
         let case = case.filter(|case| reproduces(scenario, &case.repro, &case.anomaly.signature()));
@@ -191,13 +197,18 @@ fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> Str
         drafts.clear();
         return nondeterminism(&name, &format!("it first failed with {}", finding.anomaly));
     };
+    describe(failure, &package)
+}
+
+/// Returns the report of a shrunk failure, whose paths are relative to `package`.
+fn describe(failure: SavedFailure, package: &Path) -> String {
     let SavedFailure { case: counterexample, path: saved, .. } = failure;
-    let title = explorer::trace::title(&name, counterexample.mutant.as_deref());
+    let title = explorer::trace::title(&counterexample.scenario, counterexample.mutant.as_deref());
     let mut section = Section::of_case(&title, &counterexample);
     section.fields = match &saved {
         Ok(file) => {
-            let path = file.strip_prefix(&package).unwrap_or(file).display().to_string();
-            let replay = replay_command(&package, &path);
+            let path = file.strip_prefix(package).unwrap_or(file).display().to_string();
+            let replay = replay_command(package, &path);
             let saved = Saved { path, is_known: !counterexample.is_saved_as(file), replay };
             vec![saved.field(), field!("replay", "{}", saved.replay)]
         }

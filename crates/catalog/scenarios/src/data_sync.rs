@@ -27,6 +27,7 @@ use protocols::data_sync::{
 };
 use protocols::naive::{SyncLamport, SyncWallClock};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 use world::{ClusterView, FaultKind, Faults};
 
@@ -133,7 +134,7 @@ where
             let judged = judged.and_then(|()| facts.check_events(&scene.history().events));
             Verdict::from(
                 judged.and_then(|()| {
-                    views(scene).try_for_each(|(id, view)| shown.check_log(id, view))
+                    views(scene).try_for_each(|(id, view)| shown.check_view(id, view))
                 }),
             )
         }
@@ -163,35 +164,36 @@ where
     /// of writes synchronized per second.
     fn measure(&self, run: &Run<N>) -> Vec<Sample> {
         let durable: Vec<Durable> = run.ids().map(|id| N::durable(run.durable(id))).collect();
-        let arrived = |dot: Dot| {
-            let at = |(id, durable): (NodeId, &Durable)| match id == dot.node {
-                true => Some(0),
-                false => {
-                    let (at, _) = durable.merged.iter().find(|(_, seen)| seen.has(dot))?;
-                    let local = u64::try_from(at.as_nanos()).ok()?;
-                    // Skip machines that have rebooted: the local time could be from before or
-                    // after the reboot, so it cannot be converted to global time.
-                    let clock = run.clock(id).filter(|clock| clock.reboots.is_empty());
-                    clock.map(|clock| clock.global(local))
-                }
-            };
-            run.ids().zip(&durable).map(at).try_fold(0, |last, at| Some(at?.max(last)))
-        };
-        let mut synced: Vec<(u64, u64)> = Vec::new();
+
+        let mut samples = Vec::new();
+        let mut period: Option<Range<u64>> = None;
         for event in &run.history().events {
-            if let What::Ok(Ret::Written(dot)) = event.what {
-                synced.extend(arrived(dot).map(|at| (event.at, at.max(event.at))));
-            }
+            let What::Ok(Ret::Written(dot)) = event.what else { continue };
+            let Some(arrived) = last_arrival(run, &durable, dot) else { continue };
+            let synced = arrived.max(event.at);
+            samples.push(Sample::time("sync_latency", Duration::from_nanos(synced - event.at)));
+
+            let period = period.get_or_insert(event.at..synced);
+            *period = period.start.min(event.at)..period.end.max(synced);
         }
-        let time = |(acknowledged, arrived): &(u64, u64)| {
-            Sample::time("sync_latency", Duration::from_nanos(arrived - acknowledged))
-        };
-        let first = synced.iter().map(|(acknowledged, _)| *acknowledged).min().unwrap_or(0);
-        let last = synced.iter().map(|(_, arrived)| *arrived).max().unwrap_or(0);
-        let within = Duration::from_nanos(last - first);
-        let ops = Sample::per_second("sync_ops", synced.len() as u64, within);
-        synced.iter().map(time).chain(ops).collect()
+
+        let within = Duration::from_nanos(period.map_or(0, |period| period.end - period.start));
+        samples.extend(Sample::per_second("sync_ops", samples.len() as u64, within));
+        samples
     }
+}
+
+/// Returns the global time at which the last replica got a write, in nanoseconds. Returns `None` if
+/// one lacks it, or if that time is unknown.
+fn last_arrival<N: Node>(run: &Run<N>, durable: &[Durable], dot: Dot) -> Option<u64> {
+    let mut last = 0;
+    for (id, durable) in run.ids().zip(durable).filter(|(id, _)| *id != dot.node) {
+        let (local, _) = durable.merged.iter().find(|(_, seen)| seen.has(dot))?;
+        // After a reboot, a local time could be from before or after it.
+        let clock = run.clock(id).filter(|clock| clock.reboots.is_empty())?;
+        last = last.max(clock.global(u64::try_from(local.as_nanos()).ok()?));
+    }
+    Some(last)
 }
 
 /// Returns whether a replica rejected a message within `QUIET` of the end of the run. If so, the
@@ -222,6 +224,7 @@ where
         let known = |(_, write): &(NodeId, &Written)| {
             write.read.iter().all(|dot| facts.values.contains_key(&(write.key, *dot)))
         };
+        // Take a write whose causes are all known. If there is none, the checker reports that.
         let next = writes.iter().position(known).unwrap_or(0);
         let (id, write) = writes.remove(next);
         facts.written(id, write)?;
@@ -338,7 +341,8 @@ struct Shown {
 }
 
 impl Shown {
-    fn check_log(&mut self, node: NodeId, view: View) -> Judged {
+    /// Checks a replica's version vector and its new timestamps against those that it had before.
+    fn check_view(&mut self, node: NodeId, view: View) -> Judged {
         let View { life, seen, stamps, recent, .. } = view;
         if let Some(before) = self.seen.get(&node).filter(|before| !seen.covers(before)) {
             let message =

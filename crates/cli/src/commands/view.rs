@@ -16,7 +16,7 @@ use crate::resolve::scenarios::Registry;
 use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
-use explorer::page::{Inside, Run, origin_facts};
+use explorer::page::{Inside, Run, seed_fact};
 use explorer::{repro, trace};
 use std::path::{Path, PathBuf};
 
@@ -128,7 +128,7 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
 
     // Omit the seed if the replay differs from the saved run, because the seed may no longer
     // produce this case.
-    let seed = origin_facts(text).filter(|_| replay.note().is_none());
+    let seed = seed_fact(text).filter(|_| replay.note().is_none());
     run.facts.splice(..0, [("saved", path.display().to_string())].into_iter().chain(seed));
     Ok(format.render(&run))
 }

@@ -60,10 +60,10 @@ pub fn play_role() {
     let system = load::read(&name);
     let test = system.as_ref().map(|system| settings::of(&name, system)).unwrap_or_default();
     service::hide_secrets(&test);
-    if let Ok(system) = &system {
-        if let Some(root) = system.file.root.as_ref().and_then(|root| shell::root(root.get_ref())) {
-            set_project_root(root.to_owned());
-        }
+    if let Ok(system) = &system
+        && let Some(root) = system.file.root.as_ref().and_then(|root| shell::root(root.get_ref()))
+    {
+        set_project_root(root.to_owned());
     }
 
     if role == Role::Exec
@@ -72,7 +72,12 @@ pub fn play_role() {
     {
         service::exit(run_exec(&test, system, &exec));
     }
-    test_runner::conclude(test_runner::run(&Test { name, test, system, outlook: Arc::default() }));
+    test_runner::conclude(test_runner::run(&SystemTest {
+        name,
+        test,
+        system,
+        outlook: Arc::default(),
+    }));
 }
 
 /// Runs the command of `tribunal exec`, and returns the exit code.
@@ -88,7 +93,7 @@ fn run_exec(test: &service::Test, system: Result<System, Error>, exec: &Exec) ->
 }
 
 /// One `tribunal.toml`, as the runner sees it.
-struct Test {
+struct SystemTest {
     name: String,
     test: service::Test,
     /// A file that cannot be loaded is still a test, which fails with that error.
@@ -96,7 +101,7 @@ struct Test {
     outlook: Arc<Outlook>,
 }
 
-impl Test {
+impl SystemTest {
     /// Returns the test's file, unless it could not be loaded.
     fn file(&self) -> Option<&File> {
         self.system.as_ref().ok().map(|system| &system.file)
@@ -229,7 +234,7 @@ pub(crate) async fn play(
     }
 }
 
-impl test_runner::Test for Test {
+impl test_runner::Test for SystemTest {
     fn name(&self) -> &str {
         &self.name
     }

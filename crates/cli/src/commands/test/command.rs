@@ -63,7 +63,7 @@ fn run_program(
     }
     if is_libtest {
         let tests = libtest::list(program, arguments, &[])?;
-        let run = |campaigns: &mut Searches<'_>| run_each(campaigns, program, arguments, &tests);
+        let run = |searches: &mut Searches<'_>| run_each(searches, program, arguments, &tests);
         return Searches::during(flags, program, run);
     }
 
@@ -77,26 +77,26 @@ fn run_program(
 
 /// Runs a search for each test that libtest's arguments select, and reports as libtest does.
 fn run_each(
-    campaigns: &mut Searches<'_>,
+    searches: &mut Searches<'_>,
     program: &Program,
     arguments: &[OsString],
     tests: &[Test],
 ) -> Result<(), Failure> {
     let runs_ignored = has_any(arguments, &["--ignored", "--include-ignored"]);
-    campaigns.shows_output = has_any(arguments, &SHOW_OUTPUT);
-    campaigns.results.print(format!("\nrunning {} under Tribunal", plural(tests.len(), "test")))?;
+    searches.shows_output = has_any(arguments, &SHOW_OUTPUT);
+    searches.results.print(format!("\nrunning {} under Tribunal", plural(tests.len(), "test")))?;
 
     let mut tally = Tally::default();
     let mut simulated = Vec::new();
     for test in tests {
         if test.is_ignored && !runs_ignored {
             tally.ignored += 1;
-            campaigns.results.print(format!("test {} ... ignored", test.name))?;
-        } else if campaigns.is_stopped() {
+            searches.results.print(format!("test {} ... ignored", test.name))?;
+        } else if searches.is_stopped() {
             tally.not_run.push(test.name.clone());
         } else {
-            let ended = campaigns.run(&test.subject(program))?;
-            campaigns.results.print(format!("test {} ... {}", test.name, ended.summary))?;
+            let ended = searches.run(&test.subject(program))?;
+            searches.results.print(format!("test {} ... {}", test.name, ended.summary))?;
             simulated.extend((ended.code == exit::HOLDS && ended.is_simulated).then_some(test));
             tally.add(&test.name, ended.code, ended.text);
         }
@@ -104,13 +104,13 @@ fn run_each(
 
     // Tests that share a static or a file disturb each other only in one process. One that fails
     // alone would hide that.
-    if simulated.len() > 1 && !campaigns.flags.alone && !libtest::has_one_thread(arguments) {
+    if simulated.len() > 1 && !searches.flags.alone && !libtest::has_one_thread(arguments) {
         let subject = libtest::together(program, &simulated, &libtest::list(program, &[], &[])?);
-        if campaigns.is_stopped() {
+        if searches.is_stopped() {
             tally.not_run.push(subject.title());
         } else {
-            let ended = campaigns.run_together(&subject, simulated.len())?;
-            campaigns.results.print(format!("test {} ... {}", subject.title(), ended.summary))?;
+            let ended = searches.run_together(&subject, simulated.len())?;
+            searches.results.print(format!("test {} ... {}", subject.title(), ended.summary))?;
             // The count of passed tests stays that of libtest.
             if ended.code != exit::HOLDS {
                 let text = ended.text + &field!("note", "{TOGETHER_HINT}").below();
@@ -119,14 +119,14 @@ fn run_each(
         }
     }
 
-    campaigns.results.print(tally.report())?;
+    searches.results.print(tally.report())?;
     // Cargo gives a filter to each test program, and most of them have no match.
     if tally.is_empty() && program.target.is_none() {
-        campaigns.code = exit::UNKNOWN;
+        searches.code = exit::UNKNOWN;
     }
     if !tally.not_run.is_empty() {
-        campaigns.results.report_not_run(tally.not_run)?;
-        campaigns.code = exit::worse(campaigns.code, exit::UNKNOWN);
+        searches.results.report_not_run(tally.not_run)?;
+        searches.code = exit::worse(searches.code, exit::UNKNOWN);
     }
     Ok(())
 }

@@ -52,7 +52,7 @@ pub(in crate::execution) static SECRETS: LazyLock<Secrets> =
 
 /// Makes this process mask a test's secrets. Call it before anything is masked.
 pub fn hide_secrets(test: &Test) {
-    assert!(ENVIRONMENT.set(test.environment.clone()).is_ok(), "text was masked too early");
+    assert!(ENVIRONMENT.set(test.environment.clone()).is_ok(), "the secrets are already known");
 }
 
 /// Returns a text without the secrets of this process's trial.

@@ -85,8 +85,11 @@ impl CaseSpace for Service {
             let there = case.nodes.iter().filter(|node| node.name.0 == group.name).count();
             group.count.contains(&(there as u16))
         };
+        // A client program starts with its first call, so a case without one tests nothing.
+        let has_clients = !self.test.has_client_programs() || !case.calls.is_empty();
+
         self.groups.iter().all(fits)
-            && (!self.test.has_client_programs() || !case.calls.is_empty())
+            && has_clients
             && (starts::of(case).is_none() || !case.faults.iter().any(starts::is_wrong_rate))
             && (starts::of(case).is_none() || !faults::has_early_crash(case))
             && case.nodes.iter().all(|node| self.group(&node.name).is_some())
@@ -117,6 +120,7 @@ impl CaseSpace for Service {
             && case.faults.iter().all(is_allowed)
     }
 
+    /// A client that is told only how many calls to make can lose only its last one.
     fn can_drop_call(&self, case: &AnyCase, index: usize) -> bool {
         let client = case.calls[index].client;
         !self.has_counted_calls()

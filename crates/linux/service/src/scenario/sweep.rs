@@ -12,7 +12,7 @@ pub use super::anchors::{Anchor, Effect, Event, Insight, Invocation, LONGEST_WAI
 pub use super::anchors::{SideFile, of as anchors_of, with as with_anchors};
 pub use super::faults::OUTLASTING_REPEATS;
 pub use super::programs::OPERATION;
-pub use super::timing::{length as fault_length, setup_time};
+pub use super::timing::{lasts as fault_length, setup_time};
 pub use crate::evidence::CaseResult;
 
 use super::config::{Config, Name};

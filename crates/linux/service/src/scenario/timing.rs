@@ -3,6 +3,9 @@
 //! The generator places calls and faults within about two seconds. That keeps cases fast, but no
 //! fault then outlasts a lease or a session timeout. So some cases are stretched, either by scaling
 //! all their times or by lengthening one fault.
+//!
+//! `warp` and `postpone` leave a case's end as it is, so their callers must set it afterwards.
+//! `stretch` and `delay_heal` move it themselves.
 
 use super::{Service, ServiceCase, starts};
 use crate::kinds::pick;
@@ -21,6 +24,20 @@ pub(crate) const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"timescal");
 
+// A choice is drawn from its list, so a value that repeats is likelier.
+/// The divisors of the time between the heal and a later call.
+const GAP_DIVISORS: [u64; 4] = [1, 2, 5, 5];
+/// The factors by which a scaled case is slower.
+const SCALES: [u64; 4] = [2, 4, 4, 8];
+/// The factors of a client's timeout. A patient client sees the replies that come after an outage.
+const PATIENCE: [u64; 8] = [1, 1, 1, 1, 1, 1, 3, 10];
+/// The seconds that a long fault gains. They outlast the usual leases and session timeouts.
+const ADDED_SECONDS: [u64; 8] = [4, 4, 6, 6, 12, 12, 20, 40];
+/// In one of this many cases, faults may hit a service's startup.
+const EARLY_FAULTS_ONE_IN: u64 = 4;
+/// In one of this many cases, the scheduler aims at idle connections.
+const IDLE_RACES_ONE_IN: u64 = 3;
+
 /// Randomly varies a case's timing, except for durations that the test's options fix.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
@@ -29,7 +46,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
     // the cost of stretched cases.
     let heal_at = case.heal_at;
-    let divisor = pick(rng, &[1, 2, 5, 5]);
+    let divisor = pick(rng, &GAP_DIVISORS);
     for call in case.calls.iter_mut().filter(|call| call.at > heal_at) {
         call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / divisor);
     }
@@ -38,7 +55,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     match rng.below(10) {
         _ if test.times.fault_period.is_some() => {}
         0 => {
-            let factor = pick(rng, &[2, 4, 4, 8]) as u32;
+            let factor = pick(rng, &SCALES) as u32;
             warp(case, |at| at * factor);
         }
         1 | 2 => prolong_one_fault(case, rng),
@@ -46,7 +63,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     }
 
     if test.times.call_timeout.is_none() {
-        case.clients.give_up *= pick(rng, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
+        case.clients.give_up *= pick(rng, &PATIENCE) as u32;
     }
 
     // A node that is down until the heal must have time to start before the last calls.
@@ -58,7 +75,11 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
 
     // In most cases, calls and faults wait until the setup is done. In the rest, faults can also
     // hit the service's startup.
-    let waits = if service.shares_starts() { starts::of(case).is_some() } else { rng.below(4) > 0 };
+    let waits = if service.shares_starts() {
+        starts::of(case).is_some()
+    } else {
+        rng.below(EARLY_FAULTS_ONE_IN) > 0
+    };
     if waits || test.awaits_startup() {
         postpone(case, setup);
     }
@@ -66,7 +87,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
 
 /// Returns whether the scheduler aims some calls of this case at the end of idle connections.
 pub(crate) fn races_idle_timers(case: &ServiceCase) -> bool {
-    mix(KEY, case.seed.0).is_multiple_of(3)
+    mix(KEY, case.seed.0).is_multiple_of(IDLE_RACES_ONE_IN)
 }
 
 /// Returns when the calls can begin, after the test has started its clients.
@@ -108,8 +129,7 @@ pub(crate) fn recovery_time(case: &ServiceCase, test: &Test) -> Duration {
 
     let mut outage = time_since_first_outage(case);
     if test.servers().is_some() {
-        let lengths =
-            case.faults.iter().filter_map(|fault| length(&mut fault.kind.clone()).copied());
+        let lengths = case.faults.iter().filter_map(lasts);
         outage = outage.min(lengths.max().unwrap_or_default());
     }
     outage.max(longest_stall).saturating_sub(FAULT_PERIOD)
@@ -117,7 +137,7 @@ pub(crate) fn recovery_time(case: &ServiceCase, test: &Test) -> Duration {
 
 /// Returns the time from the start of the first lasting fault to the heal.
 fn time_since_first_outage(case: &ServiceCase) -> Duration {
-    let lasting = case.faults.iter().filter(|fault| length(&mut fault.kind.clone()).is_some());
+    let lasting = case.faults.iter().filter(|fault| lasts(fault).is_some());
     let earliest = |fault: &Fault| match fault.place {
         Place::Effect { origin: Some(Origin::Call(id)), .. } => {
             case.calls.iter().find(|call| call.id == id).map(|call| call.at)
@@ -143,7 +163,12 @@ pub(super) fn start(fault: &Fault) -> Option<Duration> {
 }
 
 /// Returns how long a fault lasts, if it ends by itself.
-pub fn length(kind: &mut Kind) -> Option<&mut Duration> {
+pub fn lasts(fault: &Fault) -> Option<Duration> {
+    length(&mut fault.kind.clone()).copied()
+}
+
+/// Like [`lasts`], for changing that time.
+pub(crate) fn length(kind: &mut Kind) -> Option<&mut Duration> {
     match kind {
         Kind::Cut { lasts: time, .. }
         | Kind::SlowLink { lasts: time, .. }
@@ -188,13 +213,13 @@ pub(super) fn stretch(case: &mut ServiceCase, service: &Service, length: Duratio
 /// Lengthens one fault by several seconds, and moves a quarter of the calls into the added time.
 /// The other calls and faults keep their spacing. Does nothing if no fault has a duration.
 fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) {
-    let span = |fault: &Fault| Some((start(fault)?, *length(&mut fault.kind.clone())?));
+    let span = |fault: &Fault| Some((start(fault)?, lasts(fault)?));
     let spans: Vec<_> = case.faults.iter().filter_map(span).collect();
     let index = rng.below(spans.len().max(1) as u64) as usize;
-    let Some(&(at, lasts)) = spans.get(index) else { return };
+    let Some(&(at, duration)) = spans.get(index) else { return };
 
-    let from = at + moment(rng, lasts.min(case.heal_at.saturating_sub(at)));
-    let gap = Duration::from_secs(pick(rng, &[4, 4, 6, 6, 12, 12, 20, 40]));
+    let from = at + moment(rng, duration.min(case.heal_at.saturating_sub(at)));
+    let gap = Duration::from_secs(pick(rng, &ADDED_SECONDS));
     warp(case, |at| if at > from { at + gap } else { at });
 
     let mut times: Vec<Duration> = case.calls.iter().map(|call| call.at).collect();

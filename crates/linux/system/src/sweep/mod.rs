@@ -164,7 +164,7 @@ impl Outline {
         Self {
             requests: case.calls.iter().map(|call| call.op.clone()).collect(),
             fault_kind: fault.map(|fault| fault.kind.kind()),
-            fault_length: fault.and_then(|fault| fault_length(&mut fault.kind.clone()).copied()),
+            fault_length: fault.and_then(fault_length),
             breakage: case.faults.iter().find_map(|fault| match fault.kind {
                 Kind::Break { breakage, .. } => Some(outline_of(breakage)),
                 _ => None,

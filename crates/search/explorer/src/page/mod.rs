@@ -1,4 +1,7 @@
 //! Collects the data for the HTML page of a run.
+//!
+//! `html-report/web/data.ts` declares that data, so change the two together. A page may have
+//! thousands of events and states, so each is an array without keys.
 
 mod cut;
 pub mod folder;
@@ -50,7 +53,7 @@ pub struct Inside {
 }
 
 impl Inside {
-    /// Analyses a saved case; `path` is used only in messages. The result is empty unless the case
+    /// Analyzes a saved case; `path` is used only in messages. The result is empty unless the case
     /// runs on the heap engine.
     pub fn of(scenario: &dyn AnyScenario, path: &Path, text: &str) -> Self {
         if repro::header(path, text).is_ok_and(|header| header.engine.is_some()) {
@@ -110,10 +113,10 @@ impl Run<'_> {
             "names": self.names,
             "servers": trace::servers(self.names),
             "verbatim": trace::has_programs(self.events),
-            "events": cut.of(self.events).map(event).collect::<Vec<_>>(),
-            "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
+            "events": cut.of(self.events).map(event_json).collect::<Vec<_>>(),
+            "states": self.inside.states.iter().map(|state| state_json(state, &cut)).collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
-            "why": self.inside.why.as_ref().map(|of| why(of, self.events, &cut)),
+            "why": self.inside.why.as_ref().map(|why| why_json(why, self.events, &cut)),
             "evidence": details.and_then(|details| witness::to_json(details, &invocations, &cut)),
         })
     }
@@ -139,7 +142,8 @@ fn source(event: &TraceEvent) -> Option<String> {
     event.source.map(|at| format!("{}:{}", at.file(), at.line()))
 }
 
-fn event(event: &TraceEvent) -> Value {
+/// Returns the page's `Event`.
+fn event_json(event: &TraceEvent) -> Value {
     let mut fields = json!([
         event.at,
         event.node.0,
@@ -169,13 +173,14 @@ fn damage(event: &TraceEvent) -> Option<Value> {
     }
 }
 
-fn seen(seen: &Seen, cut: &Cut) -> Value {
+/// Returns the page's entry for a node's state and log after a step.
+fn state_json(seen: &Seen, cut: &Cut) -> Value {
     let Seen { events, node, state, is_up, kept, added } = seen;
     json!([cut.place(events.start), cut.place(events.end), node.0, is_up, state, kept, added])
 }
 
 /// Converts the explanation of a failure to JSON. `failed` holds the events of the failing run.
-fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
+fn why_json(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
     let needed = why.parts.iter().filter(|part| part.without == Without::Passes);
     let needs: Vec<&String> = needed.map(|part| &part.what).collect();
     let nearest = why.nearest.as_ref().map(|nearest| {
@@ -184,12 +189,13 @@ fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
         json!({
             "change": nearest.change,
             "first": cut.place(nearest.first),
-            "events": events.iter().map(event).collect::<Vec<_>>(),
+            "events": events.iter().map(event_json).collect::<Vec<_>>(),
         })
     });
-    let place = |of: &Futures| why.futures.iter().position(|futures| futures == of);
+    let place = |wanted: &Futures| why.futures.iter().position(|futures| futures == wanted);
     let turning = why.turning.as_ref();
-    let futures = why.futures.iter().map(|f| (cut.place(f.events), f.failed, f.tried));
+    let futures =
+        why.futures.iter().map(|point| (cut.place(point.events), point.failed, point.tried));
     json!({
         "needs": needs,
         "nearest": nearest,
@@ -211,7 +217,7 @@ fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a 
 }
 
 /// Returns the page's `seed` fact: the seed and the flags that find a repro's failure again.
-pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
+pub fn seed_fact(repro: &str) -> Option<(&'static str, String)> {
     Some(("seed", shell_words::join(seed_flags(repro)?.get(1..)?)))
 }
 
@@ -264,7 +270,7 @@ impl<'a> Run<'a> {
             command: command.to_owned(),
             facts: [("checker", counterexample.anomaly.checker.to_string())]
                 .into_iter()
-                .chain(origin_facts(&counterexample.repro))
+                .chain(seed_fact(&counterexample.repro))
                 .chain([("digest", repro::hex(counterexample.small_digest))])
                 .collect(),
             names: &counterexample.names,

@@ -82,7 +82,7 @@ impl Counterexample {
 }
 
 /// Returns the flags that find a saved failure again, for a command that names its scenario or its
-/// test. The name of a test implies the engine `service`.
+/// test. Older files also name the engine `service`, which a test's name implies.
 pub fn seed_flags(repro: &str) -> Option<Vec<String>> {
     let flags = repro::origin(repro)?;
     Some(flags.strip_suffix(&["--engine", "service"].map(String::from)).unwrap_or(&flags).to_vec())

@@ -61,7 +61,7 @@ mod tests {
     fn matches(anomaly: &Anomaly, saved: &str) -> bool {
         let mut anomaly = anomaly.clone();
         super::super::message::add_details(&mut anomaly);
-        signature::matches(&anomaly, saved, "", false)
+        signature::matches(&anomaly, saved, "", None)
     }
 
     fn field(keys: &[&str]) -> String {

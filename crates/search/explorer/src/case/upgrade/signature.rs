@@ -24,12 +24,12 @@ pub(in crate::case) fn matches(
     anomaly: &Anomaly,
     saved: &str,
     message: &str,
-    is_service: bool,
+    engine: Option<&str>,
 ) -> bool {
     let converted = without_line(saved, message);
 
     earlier_signatures(anomaly).iter().any(|earlier| earlier == saved || *earlier == converted)
-        || is_service && saved == format!("{} / {}", anomaly.checker, anomaly.class)
+        || engine == Some("service") && saved == format!("{} / {}", anomaly.checker, anomaly.class)
         || saved == ANY_EXIT && signature::starts_with(anomaly, ANY_EXIT)
         || Parts::of_signature(saved).is_some_and(|parts| parts.matches(difference::of(anomaly)))
 }
@@ -103,7 +103,7 @@ mod tests {
             (r#"Late("no vote", [4, 5])"#, "Late(_)"),
             ("Os { code: 2, kind: NotFound }", "Os _"),
         ] {
-            let is_match = |saved: &str| matches(&error_anomaly(error), saved, "", false);
+            let is_match = |saved: &str| matches(&error_anomaly(error), saved, "", None);
             assert!(is_match(&format!("test / error / {saved}")), "{error}");
             assert!(is_match("test / exit / status 101"));
             assert!(!is_match("test / error / other"));
@@ -116,18 +116,18 @@ mod tests {
         add_alias(&mut panic, &Anomaly::new("service", "ended", "").with_place("db"));
 
         for saved in [ANY_EXIT, "panic / panic / mod.rs: a hole", "panic / panic / mod.rs:7"] {
-            assert!(matches(&panic, saved, "", true), "{saved}");
+            assert!(matches(&panic, saved, "", Some("service")), "{saved}");
         }
-        assert!(!matches(&panic, "panic / panic / net/mod.rs: a hole", "", true));
+        assert!(!matches(&panic, "panic / panic / net/mod.rs: a hole", "", Some("service")));
     }
 
     #[test]
     fn a_panic_matches_by_its_line_or_by_its_saved_message() {
         let saved = "panic / panic / a.rs:7";
-        assert!(matches(&panic_anomaly("n0", "a.rs:7", "anything"), saved, "", false));
+        assert!(matches(&panic_anomaly("n0", "a.rs:7", "anything"), saved, "", None));
 
         let moved = panic_anomaly("", "a.rs:9", "no slot 4");
-        assert!(matches(&moved, saved, "panic: n1 panics at a.rs:7: no slot 3", false));
-        assert!(!matches(&moved, saved, "panic: n1 panics at a.rs:7: no term 3", false));
+        assert!(matches(&moved, saved, "panic: n1 panics at a.rs:7: no slot 3", None));
+        assert!(!matches(&moved, saved, "panic: n1 panics at a.rs:7: no term 3", None));
     }
 }

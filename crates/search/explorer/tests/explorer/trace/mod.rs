@@ -1,4 +1,4 @@
-//! Compares the trace of each kind of fault with `stories.txt`.
+//! Compares the trace of each kind of fault with `traces.txt`.
 
 mod pair;
 mod search;
