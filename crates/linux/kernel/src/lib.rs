@@ -117,7 +117,9 @@ pub use program::{DEFAULT_PATH, Job, Program, ProgramCall, Report, TAP};
 pub use sources::is_harness_source;
 pub use state::Config;
 pub use syscall::check_error_name;
-pub use trigger::{Action, ConnectionFault, Cue, Effect, PacketTrigger, Response, Stall, Trigger};
+pub use trigger::{
+    Action, ConnectionFault, Cue, Effect, Label, PacketTrigger, Response, Stall, Trigger,
+};
 pub use watch::{CrashPoint, DiskChange, DiskHistory};
 
 /// Whether this crate was compiled with any optimization. Without, cases are several times slower.

@@ -38,14 +38,14 @@ pub enum Action {
 /// A system call that changes a disk, sends or listens, described so that it can be recognized
 /// after the program has changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Effect<L = String> {
+pub struct Effect<L = Label> {
     /// When the call began.
     pub at: u64,
     /// The caller's machine.
     pub machine: Id,
     /// The caller's number among the threads of that machine.
     pub thread: u32,
-    /// A description of the call, such as `send "GET users" to db` or `sync wal/#`.
+    /// What the call does.
     pub label: L,
     /// The number of an [`Action::Stop`] that it has triggered.
     pub stop: Option<usize>,
@@ -60,9 +60,20 @@ pub struct Effect<L = String> {
     pub epoch: u64,
 }
 
+/// What an [`Effect`] does.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Label {
+    /// The kind of call, or `None` for `listen`.
+    pub call: Option<Syscall>,
+    /// The file's path without its numbers, or the name of a send's destination.
+    pub object: String,
+    /// The form that saved cases contain, such as `send "GET users" to db` or `sync wal/#`.
+    pub text: String,
+}
+
 /// The label of an effect, or the parts from which a send's label is formatted later.
-pub(crate) enum Label {
-    Text(String),
+pub(crate) enum LazyLabel {
+    Written(Label),
     Send(Excerpt, Destination),
 }
 
@@ -79,7 +90,7 @@ pub(crate) enum Destination {
 pub struct Cue {
     /// The machine's name.
     pub machine: String,
-    /// The label of the effects to count.
+    /// The [text](Label::text) of the label of the effects to count.
     pub label: String,
     /// The effect to act at, counted from 1.
     pub nth: u32,
@@ -154,7 +165,7 @@ pub(crate) struct Triggers {
     pub(crate) armed: Vec<(Id, Trigger)>,
     pub(crate) cues: Vec<Cue>,
     /// The effects so far, if [`Config::logs_effects`](crate::Config::logs_effects) is set.
-    pub(crate) effects: Vec<Effect<Label>>,
+    pub(crate) effects: Vec<Effect<LazyLabel>>,
     /// See [`Effect::epoch`].
     pub(crate) epochs: BTreeMap<Id, u64>,
     pub(crate) packets: Vec<PacketTrigger>,

@@ -14,7 +14,7 @@ use crate::id::{Id, Ino, Slot};
 use crate::log::{Activity, without_numbers};
 use crate::scheduler::Channel;
 use crate::state::Event;
-use crate::trigger::{Action, Cue, Effect, Label, Response};
+use crate::trigger::{Action, Cue, Effect, Label, LazyLabel, Response};
 use world::Edge;
 use world::parts::{IoError, Syscall};
 
@@ -50,20 +50,6 @@ pub(super) fn attempt_with(
     result
 }
 
-/// Returns the first words of an effect's label. Saved cases place their faults by them.
-fn verb(kind: Syscall) -> &'static str {
-    match kind {
-        Syscall::Open => "open",
-        Syscall::Read => "read",
-        Syscall::Write => "write",
-        Syscall::Sync => "sync",
-        Syscall::Create => "create",
-        Syscall::Rename => "rename to",
-        Syscall::Unlink => "remove",
-        Syscall::Send => "send",
-    }
-}
-
 impl Call<'_> {
     /// Counts the call against the armed triggers, and stops the thread before the call if one says
     /// so. A call that is retried after blocking is not counted or stopped again. `object`
@@ -73,14 +59,14 @@ impl Call<'_> {
         kind: Syscall,
         object: impl FnOnce(&Self) -> String,
     ) -> SysResult<()> {
-        self.enter_labeled(kind, |call| Label::Text([verb(kind), &object(call)].join(" ")))
+        self.enter_labeled(kind, |call| LazyLabel::Written(Label::new(kind, object(call))))
     }
 
     /// Like [`enter`](Self::enter), with the whole label of the call's effect.
     pub(super) fn enter_labeled(
         &mut self,
         kind: Syscall,
-        label: impl FnOnce(&mut Self) -> Label,
+        label: impl FnOnce(&mut Self) -> LazyLabel,
     ) -> SysResult<()> {
         if self.progress.faults.entered.replace(kind) != Some(kind) {
             self.progress.faults.error = None;
@@ -113,7 +99,10 @@ impl Call<'_> {
 
     /// Logs an effect, and counts it against the cues. Returns `Stop::Block` if a cue preempts the
     /// thread before the call.
-    pub(super) fn note_effect(&mut self, label: impl FnOnce(&mut Self) -> Label) -> SysResult<()> {
+    pub(super) fn note_effect(
+        &mut self,
+        label: impl FnOnce(&mut Self) -> LazyLabel,
+    ) -> SysResult<()> {
         // A cue's response applies only to the call for which it has fired.
         self.kernel.triggers.at_send = None;
         self.kernel.triggers.after_send = None;
@@ -124,9 +113,9 @@ impl Call<'_> {
         let mut label = label(self);
         let mut is_held = false;
         if !self.kernel.triggers.cues.is_empty() {
-            let text = self.kernel.write_label(label);
-            is_held = self.count_cues(&text);
-            label = Label::Text(text);
+            let written = self.kernel.write_label(label);
+            is_held = self.count_cues(&written.text);
+            label = LazyLabel::Written(written);
         }
 
         let kernel = &mut *self.kernel;

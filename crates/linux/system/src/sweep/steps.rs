@@ -12,6 +12,7 @@ use node::NodeId;
 use service::scenario::sweep::{Effect, Insight, SideFile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use world::parts::Syscall;
 
 /// A longer pause between two effects ends a burst.
 const BURST_GAP_NS: u64 = 6_000_000;
@@ -144,7 +145,7 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     }
 
     // A rename publishes a file, such as an upload whose row has just been committed.
-    commits.extend(indices(&|step| step.effect.label.starts_with("rename")));
+    commits.extend(indices(&|step| step.effect.call == Some(Syscall::Rename)));
     commits.sort_unstable();
     commits.dedup();
     commits
@@ -172,7 +173,7 @@ fn counts_as_commit(step: &Step, steps: &[Step]) -> bool {
 
     // With an exclusive lock, only syncs separate the transactions.
     let never_unlocks = on_machine.all(|other| other.epoch == effect.epoch);
-    effect.label.starts_with("write") && (is_first || never_unlocks && step.is_commit)
+    effect.call == Some(Syscall::Write) && (is_first || never_unlocks && step.is_commit)
 }
 
 /// Returns the SQLite database whose side file an effect uses, if it uses one.
@@ -214,27 +215,27 @@ impl Finder {
     /// Handles the next effect, and adds a step if it begins one.
     fn visit(&mut self, run: &Insight, effect: &Effect, nth: u32) {
         let node = effect.node;
-        let is_step = match effect.label.split(' ').next() {
+        let is_step = match effect.call {
             // SQLite can rebuild the index of its log, so that file holds no data.
             _ if matches!(effect.side_file(), Some((_, SideFile::Index))) => false,
             // A crash can separate two files or two transactions, even without a sync between them.
-            Some("write") => self
+            Some(Syscall::Write) => self
                 .writing
                 .insert(node, effect.clone())
                 .is_none_or(|last| (&last.label, last.epoch) != (&effect.label, effect.epoch)),
-            Some("read") => {
+            Some(Syscall::Read) => {
                 if self.reads.get(&node).is_none_or(|first| first.effect.epoch != effect.epoch) {
                     self.reads.insert(node, Numbered { effect: effect.clone(), nth });
                 }
                 false
             }
-            Some("remove") => self.writing.insert(node, effect.clone()).is_none(),
+            Some(Syscall::Unlink) => self.writing.insert(node, effect.clone()).is_none(),
             // A rename publishes the writes before it. A restart would find that state, so the
             // next write is a new step.
-            Some("rename") => {
+            Some(Syscall::Rename) => {
                 self.writing.remove(&node).is_none_or(|last| last.epoch != effect.epoch)
             }
-            Some("sync") => {
+            Some(Syscall::Sync) => {
                 self.note_sync(node);
                 false
             }
@@ -309,9 +310,8 @@ impl Finder {
 
 /// Describes an effect by its decoded message, as in `send COMMIT to db`, or else by its label.
 fn describe(run: &Insight, effect: &Effect) -> String {
-    let receiver = effect.label.rsplit(' ').next().unwrap_or_default();
     match run.names.get(&effect.at) {
-        Some(message) => format!("send {message} to {receiver}"),
+        Some(message) => format!("send {message} to {}", effect.object),
         None => effect.label.clone(),
     }
 }

@@ -16,7 +16,7 @@ use crate::net::{Address, Ancillary, Read, Socket};
 use crate::payload::Payload;
 use crate::syscall::Call;
 use crate::syscall::io::{WOULD_BLOCK, Wait, write_all};
-use crate::trigger::{Destination, Label};
+use crate::trigger::{Destination, LazyLabel};
 use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 use std::mem::offset_of;
 use world::parts::Syscall;
@@ -110,7 +110,7 @@ fn send_label(
     open: Open,
     payload: Payload<'_>,
     to: Option<&Address>,
-) -> Label {
+) -> LazyLabel {
     let peer = match to.cloned().or_else(|| call.kernel.net.peer_address(open.socket).ok()) {
         Some(Address::Inet(address)) => Some(address.ip().to_canonical()),
         _ => None,

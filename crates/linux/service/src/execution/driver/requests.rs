@@ -141,7 +141,7 @@ impl<'a> RequestsHandle<'a> {
                 for statement in COMMITS {
                     control::arm_cue(Cue {
                         machine: control::name(sender),
-                        label: format!("send {statement:?} to {receiver}"),
+                        label: kernel::Label::send(statement, &receiver).text,
                         nth: 1,
                         response: Response::Break(fault),
                         is_fault: true,

@@ -143,7 +143,8 @@ impl State {
                 Some(Transmission { to: self.topology.column(peer)?, stream, is_answerable })
             });
             let node = self.topology.column(machine)?;
-            Some(Effect { at, node, thread, label, fault, sent, epoch })
+            let kernel::Label { call, object, text: label } = label;
+            Some(Effect { at, node, thread, call, object, label, fault, sent, epoch })
         };
         let effects = effects.into_iter().filter_map(convert).collect();
 

@@ -12,7 +12,7 @@ use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::RunEvent;
 use crate::scenario::sweep::{Effect, SideFile};
 use std::collections::{BTreeMap, BTreeSet};
-use world::parts::Tag;
+use world::parts::{Syscall, Tag};
 use world::{EventKind, FaultKind, TraceEvent};
 
 /// Replaces SQLite's file events with one event for each transaction. A run with a power loss keeps
@@ -47,6 +47,7 @@ pub(in crate::execution) fn join_transactions(
         // An effect is timed at the start of its system call, and an event at the end.
         let begun = effects.partition_point(|effect| effect.at <= event.at);
         let is_of_database = cause_of(&event, &effects[..begun])
+            .filter(|cause| cause.file().is_some() || cause.call == Some(Syscall::Create))
             .is_some_and(|cause| databases.contains(&(cause.node, database_of(cause))));
         if !is_of_database {
             joined.push(event);
@@ -57,7 +58,7 @@ pub(in crate::execution) fn join_transactions(
         let seen = seen_until.insert(event.node, begun).unwrap_or(0);
         for (index, effect) in effects[..begun].iter().enumerate().skip(seen) {
             let is_log_write = effect.node == event.node
-                && effect.label.starts_with("write")
+                && effect.call == Some(Syscall::Write)
                 && matches!(effect.side_file(), Some((_, SideFile::Log)));
             if is_log_write && shown.insert((effect.node, effect.thread, effect.epoch)) {
                 joined.push(transaction_event(topology, &event, effect, &effects[index..]));
@@ -99,13 +100,13 @@ fn cause_of<'a>(event: &RunEvent, begun: &'a [Effect]) -> Option<&'a Effect> {
     }
 
     let is_cause = |effect: &&Effect| {
-        effect.node == event.node && effect.sent.is_none() && !effect.label.starts_with("read ")
+        effect.node == event.node && effect.sent.is_none() && effect.call != Some(Syscall::Read)
     };
     begun.iter().rfind(is_cause)
 }
 
 /// Returns the name of an effect's file, without the ending of a log or an index.
 fn database_of(effect: &Effect) -> &str {
-    let file = effect.label.split_once(' ').map_or("", |(_, file)| file);
+    let file = &effect.object;
     ["-wal", "-shm", "-journal"].iter().find_map(|end| file.strip_suffix(end)).unwrap_or(file)
 }

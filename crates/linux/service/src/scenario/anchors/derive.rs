@@ -5,7 +5,7 @@ use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Service, ServiceCase, anchors, faults, starts};
 use std::cmp::Reverse;
 use std::time::Duration;
-use world::parts::{STOPPING, nanos};
+use world::parts::{STOPPING, Syscall, nanos};
 use world::{Call, Edge, Fault, FaultKind, Kind, Origin, Place};
 
 /// The length of a preemption that replaces several short ones. It outlasts a round trip.
@@ -124,17 +124,17 @@ fn of_fault(case: &ServiceCase, fault: &Fault, run: &Timeline, fit: Fit) -> Opti
         ),
         Place::At(_) if fit != Fit::Syscalls && !is_wrong_clock(fault) => {
             let call = run.latest_call(at)?;
-            let (since, inbound) = (Origin::Call(call), format!(" to {}", run.host(victim)));
+            let since = Origin::Call(call);
             // The fault may come before the latest call has reached its machine.
             let is_own = |effect: &&Effect| effect.node == victim;
             let last_own = run.effects(Origin::Boot(0), at).rfind(is_own);
             let last_own = last_own.filter(|effect| origin_of(case, effect, run).is_some());
             let is_related =
-                |effect: &&Effect| effect.node == victim || effect.label.ends_with(&inbound);
+                |effect: &&Effect| effect.node == victim || effect.is_send_to(run.host(victim));
             match (last_own.filter(|_| fit == Fit::Tight), run.effects(since, at).rfind(is_related))
             {
                 (Some(own), _)
-                    if own.label.starts_with("sync") && at < own.at + nanos(case.sync) =>
+                    if own.call == Some(Syscall::Sync) && at < own.at + nanos(case.sync) =>
                 {
                     at_effect(own, Edge::During, 0)
                 }
@@ -160,10 +160,9 @@ pub(in crate::scenario) fn anchored_breaks(
     let at = run.time(part).or_else(|| run.time(old?.since));
     let Some((fault, at)) = fault.zip(at) else { return Vec::new() };
     let victim = faults::victim(&fault.kind);
-    let inbound = format!(" to {}", run.host(victim));
     let mut sends: Vec<_> = run.effects(Origin::Boot(0), nanos(case.heal_at)).collect();
     sends.retain(|send| {
-        send.label.starts_with("send") && (send.node == victim || send.label.ends_with(&inbound))
+        send.call == Some(Syscall::Send) && send.node == victim || send.is_send_to(run.host(victim))
     });
     let previous =
         sends.iter().rfind(|send| send.at < at).map(|send| (*send, Edge::After, at - send.at));
@@ -191,7 +190,7 @@ fn of_call(case: &ServiceCase, index: usize, run: &Timeline) -> Option<Anchor> {
         let (Place::At(_) | Place::Effect { .. }) = fault.place else { continue };
         let since = Origin::Fault(fault.id);
         candidates.extend(run.time(since).map(|at| (at, since, false, None)));
-        let listens = |effect: &&Effect| effect.label == "listen" && is_stop_of(fault, effect);
+        let listens = |effect: &&Effect| effect.is_listen() && is_stop_of(fault, effect);
         let listen = run.effects(since, due).find(listens);
         candidates.extend(listen.map(|listen| (listen.at, since, false, Some(listen))));
     }
@@ -200,9 +199,8 @@ fn of_call(case: &ServiceCase, index: usize, run: &Timeline) -> Option<Anchor> {
     let arrival = due + nanos(case.network.fastest);
     for node in (0..case.nodes.len() as u16).filter(|_| starts::of(case).is_none()) {
         let since = Origin::Boot(node);
-        let listen = run
-            .effects(since, arrival)
-            .find(|effect| effect.node.0 == node && effect.label == "listen");
+        let listen =
+            run.effects(since, arrival).find(|effect| effect.node.0 == node && effect.is_listen());
         candidates.extend(listen.map(|listen| (listen.at.min(due), since, false, Some(listen))));
     }
     let (at, since, has_ended, listen) = candidates.into_iter().max_by_key(|(at, ..)| *at)?;

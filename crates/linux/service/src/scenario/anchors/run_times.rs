@@ -13,6 +13,7 @@ use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use world::parts::Syscall;
 use world::{Edge, EventKind, Origin};
 
 /// A [`kernel::Effect`] on a node or a client.
@@ -23,6 +24,10 @@ pub struct Effect {
     /// The machine that makes the call.
     pub node: NodeId,
     pub(crate) thread: u32,
+    /// The kind of call, or `None` for `listen`.
+    pub call: Option<Syscall>,
+    /// The file's path without its numbers, or the name of a send's destination.
+    pub object: String,
     /// The label by which an anchor names the effect.
     pub label: String,
     /// The id of the fault that was placed at it.
@@ -45,8 +50,18 @@ pub enum SideFile {
 impl Effect {
     /// Returns the file that it reads, writes, syncs or removes.
     pub fn file(&self) -> Option<&str> {
-        let (verb, file) = self.label.split_once(' ')?;
-        ["read", "write", "sync", "remove"].contains(&verb).then_some(file)
+        use Syscall::{Read, Sync, Unlink, Write};
+        matches!(self.call?, Read | Write | Sync | Unlink).then_some(&self.object)
+    }
+
+    /// Returns whether it is a send to the machine with this host name.
+    pub(super) fn is_send_to(&self, host: &str) -> bool {
+        self.call == Some(Syscall::Send) && self.object == host
+    }
+
+    /// Returns whether its machine begins to listen.
+    pub(super) fn is_listen(&self) -> bool {
+        self.call.is_none()
     }
 
     /// Returns the database to which that file belongs, if it is one of SQLite's.
