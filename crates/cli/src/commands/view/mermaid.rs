@@ -31,7 +31,7 @@ pub(super) fn diagram(run: &Run<'_>) -> String {
     let machines = ends.chain(notes.keys().copied()).map(|at| run.events[at].node);
     let machines: BTreeSet<_> = machines.collect();
     let (clients, servers): (Vec<&NodeId>, Vec<&NodeId>) =
-        machines.iter().partition(|node| node.index() >= trace::servers(run.names));
+        machines.iter().partition(|node| node.index() >= run.servers);
     for node in clients.into_iter().chain(servers) {
         let _ = writeln!(text, "  participant n{} as {}", node.0, label(name(run, node.index())));
     }

@@ -35,6 +35,7 @@ fn with_run<T>(f: impl FnOnce(&Run<'_>) -> T) -> T {
         command: "tribunal replay 4f1c".into(),
         facts: Vec::new(),
         names: &names,
+        servers: 2,
         story: &[],
         links: &[],
         events: &events,

@@ -11,9 +11,9 @@
 //! 3. Where its reply goes ([`add_replies`]). It shares the request's line, unless that would hide
 //!    a wait or misstate the order of events.
 
-use crate::narration::Exchange;
+use crate::narration::{Exchange, Machines};
 use explorer::trace::parts::{FxHashMap, FxHashSet, Line, Rank, clip};
-use explorer::trace::{servers, time};
+use explorer::trace::time;
 use history::Intent;
 use world::{EventKind, TraceEvent};
 
@@ -129,17 +129,17 @@ impl Placed<'_> {
 pub(super) fn place<'a>(
     exchanges: &'a [Exchange],
     events: &[TraceEvent],
-    names: &[String],
+    machines: Machines<'_>,
 ) -> Vec<Placed<'a>> {
     let transfers = transfers_by_time(events);
     let mut all: Vec<_> = exchanges
         .iter()
-        .filter_map(|exchange| place_one(exchange, &transfers, events, names))
+        .filter_map(|exchange| place_one(exchange, &transfers, events, machines.names))
         .collect();
     all.sort_by_key(|placed| placed.line.event);
 
     let operations = events.iter().filter(|event| event.what == EventKind::Invoke).count();
-    mark_idle(&mut all, operations, servers(names));
+    mark_idle(&mut all, operations, machines.servers);
     all
 }
 

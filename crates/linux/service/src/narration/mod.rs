@@ -28,19 +28,30 @@ const MAX_STARTUP_LOGS: usize = 3;
 /// More lines of writes than this before the first call are a database's setup.
 const MAX_STARTUP_LINES: usize = 6;
 
-/// Returns the lines of a run's trace. `names` has the name of each machine.
+/// The machines of a run, by their indices.
+#[derive(Clone, Copy)]
+pub(crate) struct Machines<'a> {
+    pub(crate) names: &'a [String],
+    /// How many of the machines are servers. They come before the clients.
+    pub(crate) servers: usize,
+    /// The client that reads the final state, if the test can have one.
+    pub(crate) final_client: Option<usize>,
+}
+
+/// Returns the lines of a run's trace.
 pub(crate) fn trace(
     record: &Record,
     run: &Annotations,
     faults: &[Fault],
-    names: &[String],
+    machines: Machines<'_>,
 ) -> Trace {
+    let Machines { names, servers, .. } = machines;
     let events = &record.events[..];
     let lines = lines::lines(record, run, faults, names);
 
     if has_programs(events) {
-        let rows = causal::choose(lines, record, run, faults, names);
-        let layout = Layout { rows: &rows, events, names, logs: &[], omitted_logs: 0 };
+        let rows = causal::choose(lines, record, run, faults, machines);
+        let layout = Layout { rows: &rows, events, names, servers, logs: &[], omitted_logs: 0 };
         // Columns would leave no space for decoded statements.
         let is_decoded = !run.exchanges.is_empty();
         return if is_decoded { layout.as_list(usize::MAX) } else { layout.with_whole_messages() };
@@ -51,7 +62,7 @@ pub(crate) fn trace(
     let rows = shorten(fold_start(lines, events), &[], names, MOST_LINES - 1);
     let logs = log_events(events);
     let omitted_logs = count_omitted(&logs, events);
-    Layout { rows: &rows, events, names, logs: &logs[omitted_logs..], omitted_logs }
+    Layout { rows: &rows, events, names, servers, logs: &logs[omitted_logs..], omitted_logs }
         .with_whole_messages()
 }
 

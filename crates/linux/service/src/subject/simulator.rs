@@ -86,7 +86,13 @@ impl Simulator for Trials<'_> {
     fn narrate(&self, run: &RunResult, case: &AnyCase) -> Option<Trace> {
         let RunData { annotations, .. } = run.data.downcast_ref()?;
         let names = self.space().machine_names(case);
-        Some(narration::trace(&run.record, annotations, &case.faults, &names))
+        let servers = case.nodes.len();
+        // A driver's final command has the first column after the clients'.
+        let body = servers + usize::from(case.clients.count);
+        let final_client = (self.service.test.has_driver() && body < names.len()).then_some(body);
+
+        let machines = narration::Machines { names: &names, servers, final_client };
+        Some(narration::trace(&run.record, annotations, &case.faults, machines))
     }
 
     fn unusual_settings(&self, case: &AnyCase) -> Vec<(String, AnyCase)> {

@@ -68,6 +68,7 @@ impl Cases for Store<'_> {
             links: trace.links,
             events,
             names: LANES.map(str::to_owned).into(),
+            servers: 1,
             changed: Default::default(),
         })
     }

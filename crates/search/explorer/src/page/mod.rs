@@ -32,6 +32,8 @@ pub struct Run<'a> {
     pub facts: Vec<(&'static str, String)>,
     /// The machines' names.
     pub names: &'a [String],
+    /// How many of the machines are servers. They come before the clients.
+    pub servers: usize,
     /// Every event.
     pub events: &'a [TraceEvent],
     /// The lines of the trace, with which the page opens.
@@ -108,7 +110,7 @@ impl Run<'_> {
             "facts": facts,
             "story": lines.collect::<Vec<_>>(),
             "names": self.names,
-            "servers": trace::servers(self.names),
+            "servers": self.servers,
             "verbatim": trace::has_programs(self.events),
             "events": cut.of(self.events).map(event).collect::<Vec<_>>(),
             "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
@@ -245,6 +247,7 @@ impl<'a> Run<'a> {
             command,
             facts: vec![("digest", repro::hex(replay.outcome.digest))],
             names: &replay.names,
+            servers: replay.servers,
             story: &replay.story,
             links: &replay.links,
             events: without_attachments(&replay.events),
@@ -268,6 +271,7 @@ impl<'a> Run<'a> {
                 .chain([("digest", repro::hex(counterexample.small_digest))])
                 .collect(),
             names: &counterexample.names,
+            servers: counterexample.nodes,
             story: &counterexample.story,
             links: &counterexample.links,
             events: without_attachments(&counterexample.events),

@@ -56,6 +56,8 @@ pub struct Replay {
     pub events: Vec<TraceEvent>,
     /// The machines' names, for `events`.
     pub names: Vec<String>,
+    /// How many of the machines are servers. They come before the clients.
+    pub servers: usize,
     /// The inputs that differ from the saved ones.
     #[serde(default)]
     pub changed: ChangedInputs,

@@ -115,6 +115,7 @@ pub(crate) fn check(
         links: story.links,
         changed: context.changed_inputs(&saved),
         names: runner.scenario().machine_names(&case),
+        servers: case.nodes.len(),
         outcome: run.outcome,
         events: run.record.events,
     };

@@ -169,21 +169,21 @@ fn reason_for(
     }
 }
 
-/// Returns whether an event belongs to the client that reads the final state.
-pub(super) fn is_final(event: &TraceEvent, names: &[String]) -> bool {
-    names.get(event.node.index()).is_some_and(|name| name == "final")
-}
-
 impl<'a> Chooser<'a> {
+    /// Returns whether an event belongs to the client that reads the final state.
+    pub(super) fn is_final(&self, event: &TraceEvent) -> bool {
+        self.machines.final_client == Some(event.node.index())
+    }
+
     /// Ranks the messages, and the writes of machines that keep their own files.
-    pub(super) fn add_decoded(&mut self, names: &[String]) {
+    pub(super) fn add_decoded(&mut self) {
         let invokes = self.invokes();
-        let causes = self.find_causes(&invokes, names);
+        let causes = self.find_causes(&invokes);
         self.promote(causes.iter().copied(), Reason::Context);
         // The last operation shows how the run ended.
         self.promote(invokes.last().copied(), Reason::Context);
 
-        let interests = self.interests(&causes, names);
+        let interests = self.interests(&causes);
         let writes = self.writes_of_causes(&interests);
 
         let mut counter = RepetitionCounter::default();
@@ -210,9 +210,9 @@ impl<'a> Chooser<'a> {
 
     /// Selects the causes among `invokes`, the lines at which operations start. If there are too
     /// many, it prefers those that the verdict cites, and then the latest.
-    pub(super) fn find_causes(&self, invokes: &[usize], names: &[String]) -> Vec<usize> {
+    pub(super) fn find_causes(&self, invokes: &[usize]) -> Vec<usize> {
         let mut causes = invokes.to_vec();
-        causes.retain(|line| !is_final(self.event(*line), names));
+        causes.retain(|line| !self.is_final(self.event(*line)));
 
         let is_cited = |line: &usize| self.event(*line).tag == Some(Tag::Cited);
         if causes.len() > FEW_OPERATIONS && causes.iter().any(is_cited) {
@@ -226,7 +226,7 @@ impl<'a> Chooser<'a> {
     /// Returns the interest of each line: the highest among the operations that were open when the
     /// latest operation started. The interest lasts until the next one starts, because an
     /// operation's work, such as a queued job, can continue after its result.
-    pub(super) fn interests(&self, causes: &[usize], names: &[String]) -> Vec<Interest> {
+    pub(super) fn interests(&self, causes: &[usize]) -> Vec<Interest> {
         let mut interests = Vec::new();
         let mut open = FxHashMap::default();
         let mut current = Interest::None;
@@ -236,7 +236,7 @@ impl<'a> Chooser<'a> {
             if event.what == EventKind::Invoke {
                 let own = if causes.contains(&line) {
                     Interest::Cause
-                } else if is_final(event, names) {
+                } else if self.is_final(event) {
                     Interest::Final
                 } else {
                     Interest::None

@@ -30,7 +30,7 @@ mod rows;
 
 use super::exchanges::{self, Placed};
 use super::without_digits;
-use super::{Annotations, Meaning};
+use super::{Annotations, Machines, Meaning};
 use explorer::Record;
 use explorer::trace::parts::{FxHashMap, FxHashSet, Line, Rank, Row};
 use std::collections::BTreeMap;
@@ -98,6 +98,7 @@ impl Reason {
 struct Chooser<'a> {
     lines: Vec<Line>,
     events: &'a [TraceEvent],
+    machines: Machines<'a>,
     meanings: &'a BTreeMap<usize, Meaning>,
     /// For each line, its decoded request.
     placed: Vec<Option<&'a Placed<'a>>>,
@@ -117,22 +118,22 @@ pub(super) fn choose(
     record: &Record,
     run: &Annotations,
     faults: &[Fault],
-    names: &[String],
+    machines: Machines<'_>,
 ) -> Vec<Row> {
-    let requests = exchanges::place(&run.exchanges, &record.events, names);
-    let mut chooser = Chooser::new(lines, &requests, record, run);
+    let requests = exchanges::place(&run.exchanges, &record.events, machines);
+    let mut chooser = Chooser::new(lines, &requests, record, run, machines);
 
     chooser.group_repetitions();
     chooser.assign_first_reasons();
     if chooser.is_decoded {
-        chooser.add_decoded(names);
+        chooser.add_decoded();
     }
     chooser.add_logs();
     chooser.add_elections();
     chooser.add_losses();
     chooser.add_context(faults);
-    chooser.add_opaque(names);
-    chooser.demote_replication(names);
+    chooser.add_opaque();
+    chooser.demote_replication();
     chooser.add_cited();
     chooser.finish()
 }
@@ -161,6 +162,7 @@ impl<'a> Chooser<'a> {
         requests: &'a [Placed<'a>],
         record: &'a Record,
         run: &'a Annotations,
+        machines: Machines<'a>,
     ) -> Self {
         let events = &record.events[..];
         lines.extend(logs::lines(events));
@@ -190,6 +192,7 @@ impl<'a> Chooser<'a> {
         Self {
             lines,
             events,
+            machines,
             meanings: &run.meanings,
             placed,
             is_decoded: !requests.is_empty(),

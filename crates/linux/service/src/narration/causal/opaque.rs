@@ -4,11 +4,10 @@
 //! operations behind the failure, except the *idle* ones, which the system also sends by itself.
 //! For a broker, that leaves the publishes, deliveries and acknowledgments, without the pings.
 
-use super::decoded::{Interest, is_final};
+use super::decoded::Interest;
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::narration::exchanges::BURST_GAP;
 use explorer::trace::parts::{FxHashMap, FxHashSet, clip};
-use explorer::trace::servers;
 use world::{EventKind, TraceEvent};
 
 /// A system is *quiet* once this many nanoseconds have passed since the last operation, fault or
@@ -56,16 +55,16 @@ impl Chooser<'_> {
     }
 
     /// Ranks the opaque messages between the system's machines.
-    pub(super) fn add_opaque(&mut self, names: &[String]) {
-        let servers = servers(names);
+    pub(super) fn add_opaque(&mut self) {
+        let servers = self.machines.servers;
         let messages = Vec::from_iter((0..self.lines.len()).filter(|&line| {
             self.is_opaque(line)
                 && self.event(line).what == EventKind::Send
                 && self.lines[line].node < servers
         }));
-        let idle_shapes = self.idle_shapes(names);
+        let idle_shapes = self.idle_shapes();
         let idle = self.idle_lines(&messages, &idle_shapes);
-        let interests = self.interests(&self.find_causes(&self.invokes(), names), names);
+        let interests = self.interests(&self.find_causes(&self.invokes()));
 
         let mut counts = FxHashMap::default();
         let mut busy_until = 0;
@@ -131,11 +130,11 @@ impl Chooser<'_> {
     }
 
     /// Returns the shapes that are sent before any client acts, or repeatedly in a quiet system.
-    fn idle_shapes(&self, names: &[String]) -> FxHashSet<String> {
+    fn idle_shapes(&self) -> FxHashSet<String> {
         let is_request =
-            |event: &&TraceEvent| event.what == EventKind::Invoke && !is_final(event, names);
+            |event: &&TraceEvent| event.what == EventKind::Invoke && !self.is_final(event);
         let operations = self.events.iter().filter(is_request).count();
-        let servers = servers(names);
+        let servers = self.machines.servers;
 
         let mut idle = FxHashSet::default();
         let mut counts = FxHashMap::default();

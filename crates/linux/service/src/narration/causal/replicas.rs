@@ -113,12 +113,13 @@ impl Chooser<'_> {
 
     /// Gives the lowest priority to opaque messages between members of one group, such as `db-1`
     /// and `db-2`, if the trace has no space for all lines up to `Reason::Step`.
-    pub(super) fn demote_replication(&mut self, names: &[String]) {
+    pub(super) fn demote_replication(&mut self) {
         let wanted = self.reasons.iter().filter(|reason| **reason <= Reason::Step).count();
         if wanted <= Reason::Step.max_length(self.is_decoded) {
             return;
         }
 
+        let names = self.machines.names;
         let group = |node: usize| Some(names.get(node)?.rsplit_once('-')?.0);
         for line in 0..self.lines.len() {
             let sender = group(self.lines[line].node);

@@ -4,7 +4,7 @@
 
 use super::legend::mentions;
 use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Row, TIME_WIDTH};
-use super::words::{clip, servers, time};
+use super::words::{clip, time};
 use crate::run::trace::Trace;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
@@ -36,6 +36,8 @@ pub struct Layout<'a> {
     pub events: &'a [TraceEvent],
     /// The name of each machine.
     pub names: &'a [String],
+    /// How many of the machines are servers. They come before the clients.
+    pub servers: usize,
     /// The log events to insert between the rows, in order.
     pub logs: &'a [usize],
     /// The number of earlier log events that are left out.
@@ -167,8 +169,7 @@ impl Layout<'_> {
     fn columns(&self) -> Columns {
         let mut nodes = Vec::from_iter(self.machine_lines().map(|line| line.node));
         // Put the clients' columns first, although their ids come after the servers'.
-        let servers = servers(self.names);
-        nodes.sort_by_key(|node| (*node < servers, *node));
+        nodes.sort_by_key(|node| (*node < self.servers, *node));
         nodes.dedup();
 
         let width = (TEXT_WIDTH / nodes.len().max(1)).clamp(MIN_COLUMN_WIDTH, MAX_COLUMN_WIDTH);
@@ -236,7 +237,7 @@ mod tests {
     fn story(first_name: &str, second_record: &str) -> Vec<String> {
         let write = |node, text| TraceEvent::new(0, NodeId(node), EventKind::Persist, text);
         let events = vec![write(0, "A"), write(1, second_record)];
-        tell(&Record { events, ..Record::default() }, &[], &[first_name.into(), "backup".into()])
+        tell(&Record { events, ..Record::default() }, &[], &[first_name.into(), "backup".into()], 2)
     }
 
     #[test]
@@ -260,7 +261,7 @@ mod tests {
         let events = [(1, "B"), (0, "A"), (1, "B")].map(write).into();
         let names = ["web".into(), "db".into()];
         let record = Record { events, ..Record::default() };
-        let trace = super::super::tell_protocol(&record, &[], &names, &Default::default());
+        let trace = super::super::tell_protocol(&record, &[], &names, 2, &Default::default());
         assert_eq!(trace.links[..4], [None, Some(0), Some(1), Some(2)], "{:?}", trace.lines);
     }
 

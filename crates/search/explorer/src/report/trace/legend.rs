@@ -2,7 +2,6 @@
 
 use super::layout::wrap;
 use super::model::LINE_WIDTH;
-use super::words::servers;
 use crate::run::term::Term;
 use checkers::field;
 
@@ -10,14 +9,14 @@ use checkers::field;
 const FORCE: Term = Term::new("force", "a write that is synced to disk");
 
 /// Returns the lines of a legend for `text`, which has a trace and its verdict.
-pub(super) fn legend(text: &str, names: &[String], terms: &[Term]) -> Vec<String> {
+pub(super) fn legend(text: &str, names: &[String], servers: usize, terms: &[Term]) -> Vec<String> {
     let mut entries = Vec::from_iter(explain_call(text, names));
 
     for (node, name) in names.iter().enumerate() {
         let id = format!("n{node}");
         let is_in_header = text.contains(&format!("{name} ({id})"));
         // A call's number leads to its client's line, so a request id alone needs no entry.
-        let is_needed = if node < servers(names) {
+        let is_needed = if node < servers {
             mentions(text, &id)
         } else {
             mentions(&text.replace(&format!("{id}#"), ""), &id)
@@ -80,7 +79,7 @@ mod tests {
 
     fn legend_of(text: &str) -> Vec<String> {
         let names = ["n0", "store", "client 0"].map(String::from);
-        legend(text, &names, &[Term::new("t0.1", "a transaction"), Term::new("k0", "a key")])
+        legend(text, &names, 2, &[Term::new("t0.1", "a transaction"), Term::new("k0", "a key")])
     }
 
     #[test]

@@ -45,7 +45,7 @@ use world::Fault;
 
 pub use crate::run::trace::Trace;
 pub use terse::terse;
-pub use words::{plural, servers, size, system_title, time, title};
+pub use words::{plural, size, system_title, time, title};
 
 pub(crate) use words::{has_programs, operation};
 
@@ -65,9 +65,10 @@ struct Context<'a> {
     verdict: String,
 }
 
-/// Returns the lines of a run's trace. `names` has the name of each machine.
-pub fn tell(record: &Record, faults: &[Fault], names: &[String]) -> Vec<String> {
-    tell_protocol(record, faults, names, &Context::default()).lines
+/// Returns the lines of a run's trace. `names` has the name of each machine, and the first
+/// `servers` of them are servers.
+pub fn tell(record: &Record, faults: &[Fault], names: &[String], servers: usize) -> Vec<String> {
+    tell_protocol(record, faults, names, servers, &Context::default()).lines
 }
 
 /// Like [`tell`], in the style of the case's engine and scenario.
@@ -83,13 +84,14 @@ pub(crate) fn tell_run(runner: Runner<'_>, run: &RunResult, case: &AnyCase) -> T
         terms: runner.properties.terms,
         verdict: run.outcome.verdict.to_string(),
     };
-    tell_protocol(&run.record, &case.faults, &names, &context)
+    tell_protocol(&run.record, &case.faults, &names, case.nodes.len(), &context)
 }
 
 fn tell_protocol(
     record: &Record,
     faults: &[Fault],
     names: &[String],
+    servers: usize,
     Context { noise, terms, verdict }: &Context<'_>,
 ) -> Trace {
     let events = &record.events[..];
@@ -103,11 +105,12 @@ fn tell_protocol(
 
     let logs = log_events(events);
     let omitted_logs = logs.len().saturating_sub(MAX_LOGS);
-    let layout = Layout { rows: &rows, events, names, logs: &logs[omitted_logs..], omitted_logs };
+    let logs = &logs[omitted_logs..];
+    let layout = Layout { rows: &rows, events, names, servers, logs, omitted_logs };
     let mut trace =
         if layout.fits_columns() { layout.in_columns() } else { layout.as_list(LINE_WIDTH) };
 
     let text = format!("{}\n{verdict}", trace.lines.join("\n"));
-    trace.extend(legend::legend(&text, names, terms));
+    trace.extend(legend::legend(&text, names, servers, terms));
     trace
 }

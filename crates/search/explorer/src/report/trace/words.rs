@@ -18,11 +18,6 @@ pub(crate) fn operation(events: &[TraceEvent], text: &str) -> String {
     if has_programs(events) { clip(text, LINE_WIDTH) } else { terse(text) }
 }
 
-/// Returns how many of a run's machines are servers. They come before the clients.
-pub fn servers(names: &[String]) -> usize {
-    names.iter().position(|name| name.starts_with("client ")).unwrap_or(names.len())
-}
-
 /// Returns `scenario`, or `scenario + mutant`.
 pub fn title(scenario: &str, mutant: Option<&str>) -> String {
     match mutant {

@@ -59,7 +59,7 @@ fn tell(case: &CaseOf<Pair>) -> (World<Pair>, Vec<String>) {
         missed: world.missed(),
     };
     let names = ["primary", "backup", "client 0", "client 1"].map(str::to_owned);
-    let story = trace::tell(&record, &case.faults, &names);
+    let story = trace::tell(&record, &case.faults, &names, 2);
     (world, story)
 }
 
