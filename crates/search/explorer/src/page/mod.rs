@@ -35,6 +35,8 @@ pub struct Run<'a> {
     pub facts: Vec<(&'static str, String)>,
     /// The machines' names.
     pub names: &'a [String],
+    /// How many of the machines are servers. They come before the clients.
+    pub servers: usize,
     /// Every event.
     pub events: &'a [TraceEvent],
     /// The lines of the trace, with which the page opens.
@@ -111,7 +113,7 @@ impl Run<'_> {
             "facts": facts,
             "story": lines.collect::<Vec<_>>(),
             "names": self.names,
-            "servers": trace::servers(self.names),
+            "servers": self.servers,
             "verbatim": trace::has_programs(self.events),
             "events": cut.of(self.events).map(event_json).collect::<Vec<_>>(),
             "states": self.inside.states.iter().map(|state| state_json(state, &cut)).collect::<Vec<_>>(),
@@ -251,6 +253,7 @@ impl<'a> Run<'a> {
             command,
             facts: vec![("digest", repro::hex(replay.outcome.digest))],
             names: &replay.names,
+            servers: replay.servers,
             story: &replay.story,
             links: &replay.links,
             events: without_attachments(&replay.events),
@@ -274,6 +277,7 @@ impl<'a> Run<'a> {
                 .chain([("digest", repro::hex(counterexample.small_digest))])
                 .collect(),
             names: &counterexample.names,
+            servers: counterexample.nodes,
             story: &counterexample.story,
             links: &counterexample.links,
             events: without_attachments(&counterexample.events),
