@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_ROUNDS: u32 = 2;
 
 /// One execution of a site's instruction by a thread.
-pub(super) struct Hit {
+pub(super) struct RecordedHit {
     pub(super) arrival: Arrival,
     pub(super) thread: u32,
     pub(super) process: i32,
@@ -74,7 +74,9 @@ impl Watched {
         // write. Meetings are collected in reverse order too, so the meeting after an access is
         // pushed before the meeting that precedes the access.
         let mut later = BTreeMap::<_, BTreeSet<(u32, bool)>>::new();
-        for Hit { arrival, thread, process, has_rival } in self.hits[self.settled..].iter().rev() {
+        for RecordedHit { arrival, thread, process, has_rival } in
+            self.hits[self.settled..].iter().rev()
+        {
             let writes = arrival.place.access != Access::Load;
             let users = later.entry((process, arrival.word)).or_default();
             let conflicts =

@@ -19,7 +19,7 @@ pub use rules::Picker;
 pub(crate) use rules::{Priorities, Step};
 
 use crate::os::code::{Access, Hit};
-use meetings::Hit;
+use meetings::RecordedHit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -98,7 +98,7 @@ pub(crate) struct Watched {
     /// The number of paths in each crate.
     crates: BTreeMap<String, u32>,
     /// The sites that threads have passed, in order.
-    hits: Vec<Hit>,
+    hits: Vec<RecordedHit>,
     /// The number of hits before the last preemption.
     settled: usize,
 }
@@ -128,7 +128,7 @@ impl Watched {
 
     /// Records that a thread executes the instruction at which it was stopped.
     pub(crate) fn pass(&mut self, arrival: Arrival, thread: u32, process: i32, has_rival: bool) {
-        self.hits.push(Hit { arrival, thread, process, has_rival });
+        self.hits.push(RecordedHit { arrival, thread, process, has_rival });
     }
 
     /// Notes a preemption at a site.
