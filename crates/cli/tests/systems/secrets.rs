@@ -24,7 +24,7 @@ printf '%395s%s\n' : "$TOKEN"
 fn an_env_file_that_is_not_text_is_refused() {
     let project = Project::of_server("'ok'", CLIENT, "").with(".env", b"A=1\nTOKEN=gr\xfcn12345");
     project.expect("test", 65, &[".env: line 2 is not valid UTF-8"]);
-    project.expect("test -- true", 65, &[".env: line 2 is not valid UTF-8"]);
+    project.expect("test -- /bin/true", 65, &[".env: line 2 is not valid UTF-8"]);
 }
 
 /// Returns `lines` lines of `len` random characters. An even seed adds a final newline.

@@ -334,14 +334,15 @@ impl Subject for OnEngine<'_> {
         shard: Shard,
         progress: &Progress,
     ) -> Result<(Report, String), String> {
-        let (share, report) = crate::explore_shard(&self.protocol(), budget, shard, progress);
+        let (share, report) = search::explore_shard(&self.protocol(), budget, shard, progress);
         Ok((report, serde_json::to_string(&share).map_err(|error| error.to_string())?))
     }
 
     fn merge(&self, budget: &Budget, shards: &[String]) -> Result<Report, String> {
         let shares = shards.iter().map(|text| serde_json::from_str(text));
         let shares = shares.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
-        crate::merge(&self.protocol(), budget, &shares).map_err(|_| "a shard is missing".to_owned())
+        search::merge(&self.protocol(), budget, &shares)
+            .map_err(|_| "a shard is missing".to_owned())
     }
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {

@@ -23,7 +23,7 @@ macro_rules! reports {
             let test = $crate::named(concat!(module_path!(), "::", stringify!($name)));
             // In a shared folder, each trial would warn about the cases of tests from macros.
             let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros-", stringify!($name));
-            let test = tribunal::__private::Attribute { repros, $($field: $value,)* $($option: $set,)* ..test };
+            let test = $crate::Attribute { repros, $($field: $value,)* $($option: $set,)* ..test };
             let text = $crate::green::report(&test, $body);
             $(assert!(text.contains($expected), "expected {:?} in:\n{text}", $expected);)+
         }

@@ -97,6 +97,8 @@ impl Run<'_> {
             |(text, link)| json!({ "text": text, "event": link.map(|index| cut.place(index)) }),
         );
 
+        let states = self.inside.states.iter().map(|state| state_json(state, &cut));
+
         let mut facts = self.facts.clone();
         match cut.left_out(self.events.len()) {
             0 => {}
@@ -116,7 +118,7 @@ impl Run<'_> {
             "servers": self.servers,
             "verbatim": trace::has_programs(self.events),
             "events": cut.of(self.events).map(event_json).collect::<Vec<_>>(),
-            "states": self.inside.states.iter().map(|state| state_json(state, &cut)).collect::<Vec<_>>(),
+            "states": states.collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
             "why": self.inside.why.as_ref().map(|why| why_json(why, self.events, &cut)),
             "evidence": details.and_then(|details| witness::to_json(details, &invocations, &cut)),
