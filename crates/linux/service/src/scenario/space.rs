@@ -68,7 +68,7 @@ impl CaseSpace for Service {
 
     fn without_node(&self, nodes: &[AnyConfig], node: NodeId) -> Option<Vec<AnyConfig>> {
         let mut rest = downcast_nodes::<Config>(nodes).into_owned();
-        let removed = rest.remove(node.index());
+        let removed = (node.index() < rest.len()).then(|| rest.remove(node.index()))?;
         let left = rest.iter().filter(|other| other.name == removed.name).count();
         (left >= usize::from(*self.group(&removed.name)?.count.start())).then(|| erase_nodes(rest))
     }
