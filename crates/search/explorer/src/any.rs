@@ -5,7 +5,7 @@
 //! they must stay short.
 
 pub use crate::report::counterexample::{Counterexample, Rerun};
-pub use crate::report::replayed::{Replay, Replayed};
+pub use crate::report::replayed::{Drift, Replay, Replayed};
 pub use crate::triage::counterexample::CaseSource;
 
 use crate::case::engine::Engine;

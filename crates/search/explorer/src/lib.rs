@@ -43,7 +43,7 @@ pub mod strategies;
 pub mod subject;
 mod triage;
 
-pub use any::{AnyScenario, Counterexample, Replay, Replayed};
+pub use any::{AnyScenario, Counterexample, Drift, Replay, Replayed};
 pub use checkers::{Anomaly, Verdict};
 pub use generate::CaseOptions;
 pub use measure::{Metric, Sample, Unit};

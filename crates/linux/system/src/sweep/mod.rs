@@ -62,8 +62,8 @@ impl SystemSweep {
     fn plan(&self, service: &Service) -> &Plan {
         self.plan.get_or_init(|| {
             let calls = match &self.judge {
-                Some(judge) => Some(calls::of_requests(service, &*self.engine, judge)),
-                None => calls::of_clients(service, &*self.engine)
+                Some(judge) => Some(calls::of_requests(service, &self.engine, judge)),
+                None => calls::of_clients(service, &self.engine)
                     .map(|list| TracedCalls { list, unswept: Vec::new() }),
             };
 

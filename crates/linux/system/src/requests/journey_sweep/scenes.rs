@@ -158,7 +158,7 @@ impl Scenes {
             Obstacle::NoModel(why.to_owned())
         };
         let settling_time = self.settling_time(&result);
-        let baseline = Baseline::new(&*self.engine, idle_case, result.start, settling_time)
+        let baseline = Baseline::new(&self.engine, idle_case, result.start, settling_time)
             .ok_or_else(failed)?;
         let traced = self.trace(&baseline, &[index], settling_time).ok_or_else(failed)?;
 
@@ -204,7 +204,7 @@ impl Scenes {
         if result.reply.outcome != Outcome::Acknowledged || !is_visible {
             return None;
         }
-        Baseline::new(&*self.engine, idle_case, result.start, scene.settling_time)
+        Baseline::new(&self.engine, idle_case, result.start, scene.settling_time)
     }
 
     /// Runs some requests in turn, and lists the steps of the last. Returns `None` if that fails.
@@ -214,7 +214,7 @@ impl Scenes {
         requests: &[usize],
         time_per_request: Duration,
     ) -> Option<Arc<TracedCall>> {
-        baseline.trace(&*self.engine, self.requests(), requests, time_per_request).map(Arc::new)
+        baseline.trace(&self.engine, self.requests(), requests, time_per_request).map(Arc::new)
     }
 
     /// Runs a write alone in a scene. Returns `None` unless it succeeds there.
