@@ -3,6 +3,10 @@
 //! In a checkout, the templates are in `examples/`. A published crate has copies in `templates/`,
 //! whose names end in `.txt` because cargo does not package a directory that has a `Cargo.toml`.
 
+// See the feature `shared-build`.
+#[cfg(feature = "shared-build")]
+use proc_macro2 as _;
+
 #[expect(clippy::disallowed_methods, reason = "cargo describes the target in variables")]
 fn main() {
     let is = |name: &str, value: &str| {
