@@ -70,7 +70,8 @@ pub(crate) enum Course {
 /// without faults, for comparison. See `engine::reruns`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Attempt {
-    /// The kinds of scripted faults to skip. A control skips all kinds.
+    /// The kinds of scripted faults that a driver skips: all of them in a control. The function of
+    /// a Rust test skips none.
     pub(crate) omitted: Faults,
     pub(crate) patience: Patience,
     /// The requests that a control makes instead of the case's calls.

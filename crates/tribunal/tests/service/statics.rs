@@ -11,7 +11,7 @@ use std::sync::{LazyLock, Mutex, OnceLock, mpsc};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tribunal::prelude::Verdict;
 use tribunal::{Client, Failure, Trial};
 
@@ -151,7 +151,7 @@ reports!(tokio_keeps_a_signal_in_its_process, {seeds: 5, faults: "none"}, {},
             if raises {
                 raise_signal();
             }
-            timeout(Duration::from_secs(1), signals.recv()).await.is_ok()
+            tokio::time::timeout(Duration::from_secs(1), signals.recv()).await.is_ok()
         };
 
         let [one, other] = ["one", "other"].map(|name| trial.node(name));
