@@ -24,7 +24,10 @@ pub(crate) mod statics;
 mod suspensions;
 pub(crate) mod symbols;
 pub(crate) mod unwind;
-#[cfg_attr(target_arch = "aarch64", expect(dead_code, reason = "no thread is single-stepped"))]
+#[cfg_attr(
+    all(target_arch = "aarch64", not(test)),
+    expect(dead_code, reason = "no thread is single-stepped")
+)]
 pub(crate) mod x86;
 
 use std::sync::atomic::{AtomicBool, Ordering};

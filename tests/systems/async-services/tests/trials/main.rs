@@ -94,10 +94,3 @@ fn check(history: &History<String, String>, is_right: fn(&str, &str) -> bool) ->
     });
     if is_wrong { Verdict::violated("replies", "wrong", "a wrong reply") } else { Verdict::Holds }
 }
-
-/// Returns the place of the line of `servers.rs` that ends with this comment.
-fn place(comment: &str) -> String {
-    let mut lines = include_str!("../../src/servers.rs").lines();
-    let index = lines.position(|line| line.ends_with(&format!("// {comment}")));
-    format!("src/servers.rs:{}", index.expect("a line with that comment") + 1)
-}

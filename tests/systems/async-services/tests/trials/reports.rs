@@ -2,7 +2,7 @@
 
 #![cfg(target_arch = "x86_64")]
 
-use crate::{ask, check, place, report, trial, unchecked};
+use crate::{ask, check, report, trial, unchecked};
 use async_services::Version::Buggy;
 use async_services::{accounts, lines, servers};
 use tribunal::__private::Attribute;
@@ -87,3 +87,10 @@ trial!(
     |trial| crate::variations::idle_gauge(trial, Buggy),
     ["hangs up", format!("drops a future at {} · {}", place("is counted"), place("is a branch"))]
 );
+
+/// Returns the place of the line of `servers.rs` that ends with this comment.
+fn place(comment: &str) -> String {
+    let mut lines = include_str!("../../src/servers.rs").lines();
+    let index = lines.position(|line| line.ends_with(&format!("// {comment}")));
+    format!("src/servers.rs:{}", index.expect("a line with that comment") + 1)
+}
