@@ -51,7 +51,8 @@ pub struct Agent {
 
 impl Agent {
     pub(super) fn new(config: &Config) -> Self {
-        let (tasks, copies) = (BTreeMap::new(), BTreeMap::new());
+        let tasks = BTreeMap::new();
+        let copies = BTreeMap::new();
         Self { config: config.clone(), tasks, copies, exchanges: 0 }
     }
 

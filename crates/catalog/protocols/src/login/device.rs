@@ -22,7 +22,9 @@ enum Task {
 
 impl Device {
     pub(super) fn new(config: &Config) -> Self {
-        let (sessions, ended, tasks) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let sessions = BTreeMap::new();
+        let ended = BTreeMap::new();
+        let tasks = BTreeMap::new();
         Self { config: config.clone(), sessions, ended, tasks }
     }
 

@@ -129,8 +129,10 @@ impl Node for OrderLockOnly {
     type Timer = Timer;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        let (held, orders) = (BTreeMap::new(), BTreeMap::new());
-        let (ended, taken) = (BTreeMap::new(), BTreeMap::new());
+        let held = BTreeMap::new();
+        let orders = BTreeMap::new();
+        let ended = BTreeMap::new();
+        let taken = BTreeMap::new();
         Self { config: config.clone(), held, orders, ended, taken }
     }
 

@@ -34,7 +34,8 @@ impl Stage {
 
 impl Book {
     pub(super) fn new(config: &Config, locks: &Locks) -> Self {
-        let (orders, tokens) = (BTreeMap::new(), Tokens::default());
+        let orders = BTreeMap::new();
+        let tokens = Tokens::default();
         let (patience, workers) = (config.patience, locks.workers.clone());
         Self { patience, workers, orders, tokens, handed: 0 }
     }

@@ -54,7 +54,9 @@ pub struct Service {
 
 impl Service {
     pub(super) fn new(config: &Config) -> Self {
-        let (rows, taken, tokens) = (BTreeMap::new(), BTreeMap::new(), Tokens::default());
+        let rows = BTreeMap::new();
+        let taken = BTreeMap::new();
+        let tokens = Tokens::default();
         Self { config: config.clone(), rows, taken, tokens }
     }
 

@@ -59,7 +59,8 @@ impl Coordinator {
     fn apply(&mut self, record: &Record) {
         let (number, decided, missing) = match *record {
             Record::Started { order } => {
-                let (missing, asked) = (BRANCHES.into(), BTreeSet::new());
+                let missing = BRANCHES.into();
+                let asked = BTreeSet::new();
                 let progress = Progress { order, decided: None, missing, asked };
                 self.orders.insert(order.number, progress);
                 return;

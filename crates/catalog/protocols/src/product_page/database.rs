@@ -16,7 +16,9 @@ pub struct Database {
 
 impl Database {
     pub(super) fn new(config: &Config) -> Self {
-        let (config, pages, done) = (config.clone(), BTreeMap::new(), BTreeMap::new());
+        let config = config.clone();
+        let pages = BTreeMap::new();
+        let done = BTreeMap::new();
         Self { config, pages, done, heard: BTreeMap::new() }
     }
 

@@ -31,7 +31,9 @@ pub struct Front {
 
 impl Front {
     pub(super) fn new(config: &Config) -> Self {
-        let (tasks, seen, asked) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let tasks = BTreeMap::new();
+        let seen = BTreeMap::new();
+        let asked = BTreeSet::new();
         Self { config: config.clone(), tasks, seen, asked }
     }
 

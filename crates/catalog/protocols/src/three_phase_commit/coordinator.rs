@@ -167,7 +167,8 @@ impl Coordinator {
             let balance = *seen.get_mut(&self.participants[usize::from(item.at)])?.next()?;
             Some(Reading { at: item.at, key: item.key, balance })
         });
-        let (values, acks) = (values.collect(), BTreeSet::new());
+        let values = values.collect();
+        let acks = BTreeSet::new();
         let (request, parts) = (transaction.request, transaction.parts.clone());
         cx.force(Record::PreCommit { tx, request, parts });
         transaction.parts.iter().for_each(|to| cx.send(*to, Msg::PreCommit { tx }));

@@ -115,7 +115,8 @@ impl Pool {
 /// Returns the generator's state before it drew each call's operation, for the operations that came
 /// from the case's seed.
 pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> BTreeMap<u32, TestRunner> {
-    let (scenario, mut draws) = (runner.scenario(), BTreeMap::new());
+    let scenario = runner.scenario();
+    let mut draws = BTreeMap::new();
     let shape = runner.simulator.shape();
     // A seed draws the cluster first, and then one operation after another.
     let (draw, mut state) = (scenario.op(), test_runner(case.seed.0));

@@ -335,7 +335,8 @@ impl List<'_> {
     fn delays_past_inputs(&self, outline: &Outline, sent: &Sent, start: u64) -> Vec<Duration> {
         // The margin halves with each deviation, so that a later deviation still fits in between.
         let margin = 1 << (MOST_DEVIATIONS - 1 - self.parent.case.faults.len());
-        let (mut delays, mut repeats) = (Vec::new(), BTreeMap::new());
+        let mut delays = Vec::new();
+        let mut repeats = BTreeMap::new();
         let inputs = outline.inputs.iter();
         for input in
             inputs.filter(|input| input.node == sent.address.to && input.at >= sent.arrives)

@@ -95,7 +95,8 @@ impl Sweep {
         end: u64,
         is_over: &dyn Fn() -> bool,
     ) -> Option<u64> {
-        let (space, cursor) = (&Space::new(runner, narrow), &mut Cursor::default());
+        let space = &Space::new(runner, narrow);
+        let cursor = &mut Cursor::default();
         loop {
             // Lock for each step, so that other threads can look up their cases in between.
             let mut plan = self.plan();

@@ -118,7 +118,8 @@ impl Places {
     pub(super) fn of(outline: &Outline, nodes: usize) -> Self {
         let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);
         let (mut unsynced, mut visible) = (vec![0; nodes], 0);
-        let (mut calls, mut repeats) = (BTreeSet::new(), BTreeMap::new());
+        let mut calls = BTreeSet::new();
+        let mut repeats = BTreeMap::new();
         let mut is_repeated = |origin, event| {
             if let Origin::Call(call) = origin {
                 if calls.insert(call) {
