@@ -36,5 +36,5 @@ pub use linearizable::{
     Budget, Consistency, DEAD_END, Explanation, Method, Online, OperationText, Options, PartReport,
     Report, STEPS, check, check_citing, linearizable, linearizable_within, validate,
 };
-pub use model::{Keyed, Model};
+pub use model::{Keyed, Model, StateFilter};
 pub use verdict::{Anomaly, Details, Judged, SearchLimit, Verdict};

@@ -10,6 +10,7 @@
 //! | [`subhistory`] | splits the history by object |
 //! | [`round_robin`] | shares the budget among the objects |
 //! | [`portfolio`] | tries the algorithms on one object, the cheapest first |
+//! | [`unseen`] | merges the states that no result shows |
 //! | [`depth_first`] | one algorithm: Wing and Gong's backtracking search |
 //! | [`just_in_time`] | another: Lowe's search, which tracks all possible states |
 //! | [`explain`] | describes a violation, and finds the few operations that show it |
@@ -36,6 +37,7 @@ mod round_robin;
 mod sequential_consistency;
 mod subhistory;
 mod type_erasure;
+mod unseen;
 mod validate;
 
 pub use explain::{Explanation, OperationText};

@@ -124,11 +124,28 @@ pub trait Model {
         None
     }
 
+    /// Optionally returns a test for the states that none of one object's `operations` can have
+    /// seen, such as a string that is not a prefix of any that was read. The search treats all of
+    /// them as one. Returning `None` is always correct.
+    ///
+    /// Each of the operations that is possible in one such state must be possible in **every**
+    /// state. Unless it [`overwrites`](Model::overwrites), it must lead from each such state to
+    /// such a state.
+    fn unseen<'a>(
+        &'a self,
+        _operations: impl Iterator<Item = Operation<'a, Self::Op, Self::Ret>>,
+    ) -> Option<StateFilter<'a, Self::State>> {
+        None
+    }
+
     /// Formats a state for the message "the state could only be …".
     fn show(&self, state: &Self::State) -> String {
         format!("{state:?}")
     }
 }
+
+/// A predicate on states, as [`Model::unseen`] returns it.
+pub type StateFilter<'a, State> = Box<dyn Fn(&State) -> bool + 'a>;
 
 /// A collection of independent objects of model `M`. Each operation is a pair of a key `K` and an
 /// operation of `M`.
@@ -182,6 +199,13 @@ impl<K: Ord + Clone + Debug + 'static, M: Model> Model for Keyed<K, M> {
         operations: impl ExactSizeIterator<Item = Operation<'a, Self::Op, Self::Ret>> + Clone,
     ) -> Option<Decision> {
         self.model.decide(key, operations.map(without_key))
+    }
+
+    fn unseen<'a>(
+        &'a self,
+        operations: impl Iterator<Item = Operation<'a, Self::Op, Self::Ret>>,
+    ) -> Option<StateFilter<'a, M::State>> {
+        self.model.unseen(operations.map(without_key))
     }
 
     fn show(&self, state: &M::State) -> String {

@@ -252,7 +252,8 @@ impl<'a, M: Model, T: PlacedSet> Search<'a, M, T> {
             if self.missing < self.record.0 {
                 self.record = (self.missing, self.steps);
             }
-            if self.steps == 0 || self.record.1 - self.steps > self.patience {
+            let has_all_refusals = self.watched.is_some() && self.refusals.len() == self.most;
+            if has_all_refusals || self.steps == 0 || self.record.1 - self.steps > self.patience {
                 return End::OutOfSteps;
             }
             if self.memory == 0 {

@@ -37,6 +37,7 @@ use super::just_in_time::frontier::Stop;
 use super::just_in_time::{JustInTime, full_order};
 use super::options::{Method, Options};
 use super::subhistory::{Call, OPEN, Subhistory};
+use super::unseen::MergeUnseen;
 use crate::{Conflict, Decision, Model, SearchLimit};
 use std::mem::size_of;
 
@@ -174,8 +175,13 @@ pub(super) fn check_object<M: Model>(
     steps: u64,
     options: &Options,
 ) -> ObjectResult {
+    let model = MergeUnseen::new(subhistory);
     let mut portfolio = Portfolio {
-        subhistory: *subhistory,
+        subhistory: Subhistory {
+            model: &model,
+            events: subhistory.events,
+            spans: subhistory.spans,
+        },
         options,
         left: steps,
         methods: Methods::default(),

@@ -6,7 +6,7 @@ use super::explain::Wording;
 use super::options::{Budget, Options};
 use super::subhistory::{Span, Subhistory};
 use super::{round_robin, to_verdict};
-use crate::{Decision, Model, Verdict};
+use crate::{Decision, Model, StateFilter, Verdict};
 use history::{Event, History, Operation, What};
 use rustc_hash::FxHashMap;
 use std::cell::RefCell;
@@ -21,6 +21,7 @@ trait Object {
     fn alike(&self, a: u32, b: u32) -> bool;
     /// Runs the model's decision procedure on a prefix of this length.
     fn decide(&self, operations: usize) -> Option<Decision>;
+    fn unseen(&self) -> Option<StateFilter<'_, u32>>;
     fn show(&self, state: u32) -> String;
 }
 
@@ -91,6 +92,12 @@ impl<M: Model> Object for Typed<'_, M> {
         subhistory.model.decide(&subhistory.spans[0].0, subhistory.operations_until(usize::MAX))
     }
 
+    fn unseen(&self) -> Option<StateFilter<'_, u32>> {
+        let operations = self.subhistory.operations_until(usize::MAX);
+        let is_unseen = self.subhistory.model.unseen(operations)?;
+        Some(Box::new(move |state| is_unseen(&self.states.borrow().met[*state as usize])))
+    }
+
     fn show(&self, state: u32) -> String {
         self.subhistory.model.show(&self.states.borrow().met[state as usize])
     }
@@ -144,6 +151,13 @@ impl Model for ErasedModel<'_> {
         operations: impl ExactSizeIterator<Item = Operation<'a, u32, u32>> + Clone,
     ) -> Option<Decision> {
         self.object.decide(operations.len())
+    }
+
+    fn unseen<'a>(
+        &'a self,
+        _: impl Iterator<Item = Operation<'a, u32, u32>>,
+    ) -> Option<StateFilter<'a, u32>> {
+        self.object.unseen()
     }
 
     fn show(&self, state: &u32) -> String {

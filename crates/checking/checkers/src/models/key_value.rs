@@ -2,7 +2,7 @@
 
 use crate::polynomial::texts::{self, Change};
 use crate::polynomial::{Span, answer};
-use crate::{Decision, Model};
+use crate::{Decision, Model, StateFilter};
 use history::Operation;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -72,6 +72,26 @@ impl Model for KeyValue {
 
     fn alike(&self, a: &KeyValueOp, b: &KeyValueOp) -> bool {
         a == b
+    }
+
+    /// Recognizes a string that no appends can turn into one that was read.
+    fn unseen<'a>(
+        &'a self,
+        operations: impl Iterator<Item = Operation<'a, KeyValueOp, KeyValueRet>>,
+    ) -> Option<StateFilter<'a, Arc<str>>> {
+        let mut reads: Vec<&str> = Vec::new();
+        for operation in operations {
+            if let Some(KeyValueRet::Value(text)) = answer(&operation) {
+                reads.push(text);
+            }
+        }
+        reads.sort_unstable();
+
+        Some(Box::new(move |held| {
+            // The strings that start with `held` sort directly after it.
+            let next = reads.partition_point(|read| *read < &**held);
+            !reads.get(next).is_some_and(|read| read.starts_with(&**held))
+        }))
     }
 
     /// Finds an order if the written strings can be identified in the values read.

@@ -20,6 +20,7 @@ mod truth;
 #[path = "../common/txn.rs"]
 mod txn;
 
+mod appends;
 mod brute_force;
 mod criteria;
 mod families;
