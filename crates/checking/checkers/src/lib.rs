@@ -34,7 +34,7 @@ pub use cite::{Cite, by_call};
 pub use decision::{Conflict, Decision};
 pub use linearizable::{
     Budget, Consistency, DEAD_END, Explanation, Method, Online, OperationText, Options, PartReport,
-    Report, STEPS, check, check_citing, linearizable, linearizable_within, validate,
+    Report, STEPS, check, check_citing, linearizable, linearizable_within, metering, validate,
 };
 pub use model::{Keyed, Model, StateFilter};
 pub use verdict::{Anomaly, Details, Judged, SearchLimit, Verdict};

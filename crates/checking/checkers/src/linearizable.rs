@@ -21,6 +21,7 @@
 //! | module | job |
 //! |---|---|
 //! | [`options`] | the budget, and what to report |
+//! | [`metering`] | lets a harness lower the budget of a test's checks |
 //! | [`type_erasure`] | lets [`linearizable`] compile the searches once for all models |
 //! | [`online`] | checks a history while it is being recorded |
 //! | [`sequential_consistency`] | checks that weaker property instead |
@@ -29,6 +30,7 @@
 mod depth_first;
 mod explain;
 mod just_in_time;
+pub mod metering;
 mod online;
 mod options;
 mod portfolio;
@@ -53,7 +55,7 @@ use history::{History, What};
 use portfolio::{Conclusion, GaveUp};
 use std::fmt::Debug;
 use subhistory::{Span, Subhistory};
-use type_erasure::ErasedModel;
+use type_erasure::{Checked, ErasedModel};
 
 /// The base budget of model steps for [`linearizable`]. Storing a dead end counts as [`DEAD_END`]
 /// steps. The limit is about half a second, or a few seconds if many operations have unknown
@@ -72,8 +74,16 @@ const STEPS_PER_OPERATION: u64 = 256;
 /// names the first operation to complete with a result that no order explains. Returns `Unknown` if
 /// the budget of [`STEPS`] runs out: the search is exponential in the number of concurrent
 /// operations. A [malformed](History::validate) history is `Unknown` too.
+///
+/// A service's search first allows far fewer steps, and may run the case again with all of them.
 pub fn linearizable<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Verdict {
-    linearizable_within(steps(history), model, history)
+    if let Some(refusal) = refusal("linearizable", history) {
+        return refusal;
+    }
+    let steps = metering::base_steps() + steps_for_length(history);
+    let Checked { verdict, steps } = check_erased(steps, model, history);
+    metering::record(steps, &verdict);
+    verdict
 }
 
 /// Like [`linearizable`], but with a budget of `steps` instead of [`STEPS`].
@@ -82,9 +92,11 @@ pub fn linearizable_within<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
 ) -> Verdict {
-    if let Some(refusal) = refusal("linearizable", history) {
-        return refusal;
-    }
+    refusal("linearizable", history).unwrap_or_else(|| check_erased(steps, model, history).verdict)
+}
+
+/// Checks a well-formed history within `steps` steps.
+fn check_erased<M: Model>(steps: u64, model: &M, history: &History<M::Op, M::Ret>) -> Checked {
     let spans = subhistory::spans_by_key(model, history);
     let objects: Vec<_> = split_by_object(model, history, &spans).map(ErasedModel::new).collect();
     let wording = Wording { event: &|index| event_text(history, index), cite: &by_call };
@@ -111,7 +123,7 @@ pub fn check_citing<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
     if let Some(verdict) = refusal("linearizable", history) {
         return (Report { verdict, ..Report::default() }, None);
     }
-    let steps = options.budget.steps.unwrap_or_else(|| steps(history));
+    let steps = options.budget.steps.unwrap_or_else(|| STEPS + steps_for_length(history));
     let spans = subhistory::spans_by_key(model, history);
     let subhistories: Vec<_> = split_by_object(model, history, &spans).collect();
     let mut report = Report::default();
@@ -150,8 +162,8 @@ pub fn check_citing<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
     (report, limit)
 }
 
-fn steps<Op, Ret>(history: &History<Op, Ret>) -> u64 {
-    STEPS + STEPS_PER_OPERATION * (history.events.len() as u64 / 2)
+fn steps_for_length<Op, Ret>(history: &History<Op, Ret>) -> u64 {
+    STEPS_PER_OPERATION * (history.events.len() as u64 / 2)
 }
 
 /// Formats the operation or the result of the event at `index`.

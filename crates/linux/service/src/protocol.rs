@@ -8,6 +8,8 @@ use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use crate::scenario::{FirstRun, ServiceCase};
 use crate::test::Varied;
+use checkers::Verdict;
+use checkers::metering::Usage;
 use explorer::simulator::{Brief, Scheduled};
 use explorer::{Outcome, Record};
 use history::requests::{Entry, Serial};
@@ -89,6 +91,8 @@ pub(crate) struct Attempt {
     /// Whether the run ends as soon as it knows whether it needs late clients. Such a run does not
     /// start from a snapshot.
     pub(crate) only_starts: bool,
+    /// Whether the checker gets only the small budget of a search's first try.
+    pub(crate) is_first_try: bool,
 }
 
 /// How a run treats a system that does not recover immediately.
@@ -121,6 +125,8 @@ pub(crate) struct Ran {
     pub(crate) evidence: Evidence,
     pub(crate) observed: Observed,
     pub(crate) liveness: Liveness,
+    /// The work of the body's checks for linearizability.
+    pub(crate) checker: Usage,
     /// The results of `[requests]` and `state`.
     pub(crate) log: Vec<Entry>,
     /// The faults and holds (injected delays) that took effect.
@@ -147,6 +153,18 @@ pub(crate) struct Ran {
     pub(crate) exported: Option<Result<(), String>>,
 }
 
+impl Ran {
+    /// Returns whether the checker has given up, and nothing else is wrong or unknown. The body may
+    /// return the checker's verdict, or ignore it.
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.checker.gave_up.as_ref().is_some_and(|reason| match &self.outcome.verdict {
+            Verdict::Holds => true,
+            Verdict::Unknown(why) => why.starts_with(reason),
+            Verdict::Violated(_) => false,
+        })
+    }
+}
+
 impl From<Outcome> for Ran {
     fn from(outcome: Outcome) -> Self {
         Self {
@@ -154,6 +172,7 @@ impl From<Outcome> for Ran {
             evidence: Evidence::default(),
             observed: Observed::default(),
             liveness: Liveness::default(),
+            checker: Usage::default(),
             log: Vec::new(),
             struck: Vec::new(),
             has_lost_writes: false,

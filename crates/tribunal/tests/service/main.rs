@@ -30,6 +30,7 @@ mod error_replies;
 mod evidence;
 mod exits;
 mod green;
+mod hard_histories;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod instructions;
 mod invariants;

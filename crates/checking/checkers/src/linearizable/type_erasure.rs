@@ -179,21 +179,29 @@ pub(super) fn erase_events<Op, Ret>(history: &History<Op, Ret>) -> Vec<Event<u32
     (0..).zip(&history.events).map(erase).collect()
 }
 
+/// The verdict of a check, and the steps that it has taken.
+pub(super) struct Checked {
+    pub verdict: Verdict,
+    pub steps: u64,
+}
+
 /// Checks all objects within `steps` steps in total.
 pub(super) fn check_all(
     objects: &[ErasedModel<'_>],
     events: &[Event<u32, u32>],
     steps: u64,
     wording: Wording<'_>,
-) -> Verdict {
+) -> Checked {
     let budget = Budget { steps: Some(steps), ..Budget::default() };
     let options = Options { budget, ..Options::default() };
     let subhistories: Vec<_> =
         objects.iter().map(|model| Subhistory { model, events, spans: &model.spans }).collect();
     let mut verdict = Verdict::Holds;
+    let mut spent = 0;
     round_robin::check_all(&subhistories, steps, &options, |nth, result| {
+        spent += result.steps;
         let (found, _) = to_verdict(&subhistories[nth], result.outcome, steps, &options, wording);
         verdict = std::mem::replace(&mut verdict, Verdict::Holds).and(found);
     });
-    verdict
+    Checked { verdict, steps: spent }
 }

@@ -320,11 +320,6 @@ impl Processes {
         self.run(self.request(case, Course::Planned, detail))
     }
 
-    /// Runs a case that a search has generated, from the snapshot of its start if possible.
-    pub(super) fn run_drawn(&self, case: &ServiceCase, course: Course) -> Ran {
-        self.run(Request { course, ..self.warm_request(case, Detail::Outcome) })
-    }
-
     /// Runs a variant of a failing case, and keeps snapshots of the part that both have in common.
     pub(super) fn run_variant(&self, case: &ServiceCase, course: Course, detail: Detail) -> Ran {
         let divergence = || match &self.memory().failing {
@@ -404,7 +399,7 @@ impl Processes {
             return false;
         }
         let warm = self.known_outcome(case);
-        let warm = warm.unwrap_or_else(|| self.run_drawn(case, Course::Planned).outcome);
+        let warm = warm.unwrap_or_else(|| self.run(self.warm_request(case, Detail::Outcome)).outcome);
         self.compare(&self.request(case, Course::Planned, Detail::Outcome), &warm, Self::run)
             .is_some()
     }

@@ -7,14 +7,15 @@
 use super::build_id;
 use super::inputs::{self, LINKER_CACHE};
 use super::processes::{Processes, hash_bytes};
+use crate::evidence::Fact;
 use crate::job::CUT_SHORT;
 use crate::narration::Annotations;
-use crate::protocol::{Course, Detail, Disk, Ran, Request};
+use crate::protocol::{Attempt, Course, Detail, Disk, Ran, Request};
 use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, anchors};
 use checkers::Verdict;
 use explorer::Outcome;
-use explorer::simulator::{Brief, Purpose, RunResult, Scheduled, Snapshots};
+use explorer::simulator::{Brief, Checking, Purpose, RunResult, Scheduled, Snapshots};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -30,14 +31,20 @@ const MAX_DECISIONS: u32 = 1000;
 const ALL_DECISIONS: u32 = u32::MAX;
 
 impl From<Ran> for RunResult {
-    fn from(ran: Ran) -> Self {
+    fn from(mut ran: Ran) -> Self {
+        let checking = Checking { steps: ran.checker.steps, is_undecided: ran.is_undecided() };
+        if checking.is_undecided {
+            ran.evidence.forget_checks();
+            ran.evidence.facts.insert(Fact::HardHistory);
+        }
+
         let Ran { outcome, record, payloads, insight, evidence, drift, exchanges, horizon, .. } =
             ran;
         let meanings =
             payloads.iter().filter_map(|(index, payload)| Some((*index, payload.meaning()?)));
         let annotations = Annotations { meanings: meanings.collect(), exchanges, horizon };
         let data = Rc::new(RunData { payloads, insight, evidence, annotations });
-        Self { drift, data, ..(outcome, record).into() }
+        Self { drift, checking, data, ..(outcome, record).into() }
     }
 }
 
@@ -59,6 +66,18 @@ impl Processes {
             Purpose::Shrinking => self.judge_variant(case),
             _ => self.run_cold(case, Detail::Outcome),
         }
+    }
+
+    /// Makes a search's first try of a case, from the snapshot of its start if possible.
+    fn run_drawn(&self, case: &ServiceCase, course: Course) -> Ran {
+        let run = |is_first_try| {
+            let attempt = Attempt { is_first_try, ..Attempt::default() };
+            self.run(Request { course, attempt, ..self.warm_request(case, Detail::Outcome) })
+        };
+
+        // The small budget must not fail a body that asserts that its history holds.
+        let ran = run(true);
+        if ran.checker.gave_up.is_some() && !ran.is_undecided() { run(false) } else { ran }
     }
 
     fn judge_variant(&self, case: &ServiceCase) -> Ran {

@@ -160,7 +160,7 @@ impl Fact {
 
             // These have checked nothing, or have no verdict. `rules` counts such cases.
             Unchecked(_) | Ignored | Matched { .. } | Skipped | Undecided | UnaskedRecovery
-            | DamagedNote(_)
+            | DamagedNote(_) | HardHistory
             // The outcome of these operations counts as unknown, which the checker judges. What
             // they leave behind is read after the heal, where a read must get an answer.
             | Uncounted(_) | UnfamiliarReply { .. } | FailedRequest { .. }

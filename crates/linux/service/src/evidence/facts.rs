@@ -125,6 +125,8 @@ pub enum Fact {
     Skipped,
     /// The case has no verdict.
     Undecided,
+    /// The checker has given up on the history, so the case is unchecked.
+    HardHistory,
     /// A row of the state matches the test's `canceled` setting, so a saga was canceled.
     Canceled,
     /// After a fault, a reply had JSON keys or a `Location` that no serial run gives, and counted
@@ -379,6 +381,7 @@ impl Fact {
             | SkippedProbe
             | Skipped
             | Undecided
+            | HardHistory
             | Drawn(_)
             | Hit(_)
             | Available

@@ -42,6 +42,9 @@ pub(crate) const NETWORK_FAULTS: [FaultKind; 4] =
 pub(crate) const NO_TRAFFIC: &str = "no machine sent data to another";
 /// The reason why a case that has matched an entry has checked nothing.
 const IGNORED: &str = "the case ended in an ignored failure";
+/// The reason why a case with a [`Fact::HardHistory`] has checked nothing.
+pub(crate) const HARD_HISTORY: &str =
+    "the checker gave up on the history, which is easier with fewer `calls` or clients";
 
 /// The kinds of faults that must hit a call at least once. Each has the number of cases that must
 /// contain it before that is required.
@@ -198,6 +201,7 @@ impl Searched<'_> {
         let causes = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
             Fact::Unchecked(why) => Some((count.cases, &**why)),
             Fact::Ignored => Some((count.cases, IGNORED)),
+            Fact::HardHistory => Some((count.cases, HARD_HISTORY)),
             _ => None,
         });
         causes.max().map_or("no assertion was evaluated", |(_, why)| why)
@@ -310,6 +314,9 @@ impl Searched<'_> {
         let ignored = self.totals.cases(&Fact::Ignored);
         if 2 * ignored > cases.max(all_unchecked) {
             return format!("Most often {}", self.with_entries(IGNORED));
+        }
+        if 2 * self.totals.cases(&Fact::HardHistory) > cases.max(all_unchecked) {
+            return format!("Most often {HARD_HISTORY}");
         }
 
         let advice = match self.test.has_file() {

@@ -34,6 +34,7 @@ use crate::evidence::{Evidence, Fact, Variation};
 use crate::job::{Job, Server};
 use crate::protocol::{Detail, Patience, Ran, Shown};
 use crate::scenario::{variations, vary};
+use checkers::metering::{self, Usage};
 use checkers::{Anomaly, Verdict};
 use config::configure;
 use explorer::Outcome;
@@ -73,6 +74,7 @@ struct Ended {
     shared: SharedRun,
     outcome: Outcome,
     evidence: Evidence,
+    checker: Usage,
     /// The system calls of the programs.
     calls: Vec<kernel::ProgramCall>,
     /// The host files that the programs have read, by their paths in the simulation.
@@ -129,7 +131,13 @@ fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: boo
     let body = unsafe { shared.run_body(body) };
 
     let checked = async {
-        let verdict = body.await;
+        let mut body = pin!(body);
+        // A fork of a snapshot gets another order between two polls.
+        let verdict = poll_fn(|cx| {
+            metering::set_first_try(order.lock().job.attempt.is_first_try);
+            body.as_mut().poll(cx)
+        })
+        .await;
         shared.make_final_checks(&verdict).await;
         verdict
     };
@@ -167,7 +175,7 @@ fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: boo
     }
 
     drop(guard);
-    Ended { shared, outcome, evidence, calls, inputs, lookups, effects }
+    Ended { shared, outcome, evidence, checker: metering::take_usage(), calls, inputs, lookups, effects }
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.

@@ -3,7 +3,7 @@
 //! A case is *unchecked* if it has passed without a result that could have been wrong, as when no
 //! operation succeeded after its last fault.
 
-use crate::evidence::rules::Searched;
+use crate::evidence::rules::{HARD_HISTORY, Searched};
 use crate::evidence::{Check, Count, Fact, Hit};
 use explorer::trace::plural;
 use explorer::verbosity::details;
@@ -107,9 +107,16 @@ impl Searched<'_> {
     /// Returns lines for the unchecked cases, and for the operations that have never succeeded.
     fn unchecked_lines(&self) -> Vec<Field> {
         let mut lines = Vec::new();
-        if let Some((Count { cases, seed }, all)) = self.totals.unchecked(&None) {
-            let why = self.commonest_cause();
-            lines.push(field!("unchecked", "{cases} of {all} cases, such as seed {seed}: {why}"));
+        if let Some((unchecked, all)) = self.totals.unchecked(&None) {
+            let line = |Count { cases, seed }, why: &str| {
+                field!("unchecked", "{cases} of {all} cases, such as seed {seed}: {why}")
+            };
+            // A hard history may hide a violation, so those cases always get their own line.
+            let hard = self.totals.facts.get(&Fact::HardHistory).copied();
+            if hard.is_none_or(|hard| hard.cases < unchecked.cases) {
+                lines.push(line(unchecked, self.commonest_cause()));
+            }
+            lines.extend(hard.map(|hard| line(hard, HARD_HISTORY)));
         }
 
         let mut faults = Vec::new();

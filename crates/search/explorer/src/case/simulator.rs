@@ -9,7 +9,7 @@ pub use super::protocol::{Erased, Protocol};
 pub use super::space::{CaseSpace, DrawOp, Format};
 pub use super::text::to_toml;
 pub use crate::run::brief::{Brief, Scheduled};
-pub use crate::run::result::RunResult;
+pub use crate::run::result::{Checking, RunResult};
 pub use crate::run::watch::{Purpose, Watch};
 
 use crate::run::focus::Focus;

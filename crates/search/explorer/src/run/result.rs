@@ -18,8 +18,20 @@ pub struct RunResult {
     pub witnesses: BTreeMap<String, String>,
     /// The reason why the run's pass proves nothing, if the engine knows of one.
     pub unchecked: Option<String>,
+    /// The work of its checker.
+    pub checking: Checking,
     /// The simulator's own data, for its other methods.
     pub data: Rc<dyn Any>,
+}
+
+/// The work of a run's checker, if the simulator measures it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Checking {
+    /// The steps that it has taken.
+    pub steps: u64,
+    /// Whether it has given up, and the run has shown nothing else that is wrong or unknown. A
+    /// search counts such a case as a pass, so the simulator must count it as unchecked.
+    pub is_undecided: bool,
 }
 
 impl From<(Outcome, Record)> for RunResult {
@@ -30,6 +42,7 @@ impl From<(Outcome, Record)> for RunResult {
             drift: Vec::new(),
             witnesses: BTreeMap::new(),
             unchecked: None,
+            checking: Checking::default(),
             data: Rc::new(()),
         }
     }

@@ -16,7 +16,7 @@ pub enum Purpose {
     Report,
     /// As for `Report`, with the log lines that `RUST_LOG` selects.
     ReportWithLogs,
-    /// The run is a search's first try of a case.
+    /// The run is a search's first try of a case. Its checker may have a small budget.
     Search,
     /// The run guides the shrinker, and is never shown. Its result may be that of an earlier run.
     Shrinking,

@@ -8,6 +8,7 @@
 use super::budget::Exceptions as _;
 use super::budget::{Budget, Progress};
 use super::results::{Broken, Report};
+use super::retries::{self, Retries};
 use super::stats::{Merged, Stats};
 use crate::case::erased::AnyCase;
 use crate::case::protocol::Protocol;
@@ -21,7 +22,7 @@ use crate::run::outcome::Outcome;
 use crate::run::result::RunResult;
 use crate::run::scenario::Scenario;
 use crate::strategies::{Replay, Search, Strategy, Sweep, Tried};
-use checkers::Anomaly;
+use checkers::{Anomaly, STEPS, Verdict};
 use std::num::NonZero;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -136,7 +137,7 @@ pub(super) fn execute(
         campaign,
         start: from,
         end: to,
-        next: AtomicU64::new(first),
+        retries: Retries::new(from, first),
         last: AtomicU64::new(u64::MAX),
         deadline,
         merged: Mutex::new(Merged::starting(first, from, is_shard)),
@@ -233,8 +234,8 @@ struct Workers<'a> {
     start: u64,
     /// The exclusive end of the case indices.
     end: u64,
-    /// The next block that no thread has taken.
-    next: AtomicU64,
+    /// Hands out the blocks, because a retry depends on the earlier ones.
+    retries: Retries,
     /// The index at which the search stopped, or `u64::MAX` until then. Later cases do not count.
     last: AtomicU64,
     deadline: Option<Instant>,
@@ -264,8 +265,8 @@ impl Workers<'_> {
         // Check before taking a block. A block that is taken but never added would prevent later
         // ones from being merged.
         while !self.is_over() {
-            let block = self.next.fetch_add(1, Ordering::Relaxed);
-            let Range { start: first, end } = self.blocks.span(block);
+            let block = self.retries.take_block();
+            let Range { start: first, end } = self.blocks.span(block.number);
             if first >= self.end || first > self.last.load(Ordering::Relaxed) {
                 return;
             }
@@ -274,7 +275,7 @@ impl Workers<'_> {
             };
             let stats = self.run_block(&mut search, first.max(self.start), end);
             let mut merged = self.merged.lock().unwrap_or_else(PoisonError::into_inner);
-            merged.add(block, stats);
+            merged.add(block.number, stats);
         }
     }
 
@@ -303,11 +304,38 @@ impl Workers<'_> {
                         || self.progress.has_earlier(anomaly, index))
             };
             let replays = runs_twice(self.runner, index);
-            return search.run(self.budget.only.unwrap_or(seed), replays, &is_trusted);
+            let tried = search.run(self.budget.only.unwrap_or(seed), replays, &is_trusted);
+            return if tried.run.checking.is_undecided { self.retry(index, tried) } else { tried };
         };
         let case = search.swept(sweep, index);
         let run = self.runner.run(&case);
         Tried { case, run, replay: Replay::Unconfirmed }
+    }
+
+    /// Runs a case whose checker has given up again with the full budget, if that is affordable.
+    /// One that stays undecided passes as unchecked, unless it is the only case.
+    fn retry(&self, index: u64, first: Tried) -> Tried {
+        let Tried { case, mut run, .. } = first;
+        self.retries.wait_for_blocks_before(self.blocks.containing(retries::window_start(index)));
+
+        let mut steps = 0;
+        if self.retries.allows(index) {
+            let full = self.runner.run(&case);
+            // The first try has reached its end, so the checker is what has timed out.
+            let is_aborted = repeat::is_aborted(self.runner, &full.outcome);
+            steps = if is_aborted { STEPS } else { full.checking.steps };
+            if !is_aborted {
+                run = full;
+            }
+        }
+        self.retries.record(index, steps);
+
+        if run.checking.is_undecided && self.budget.only.is_none() {
+            run.outcome.verdict = Verdict::Holds;
+        }
+        // A check for determinism would spend the full budget again, so only a failure gets one.
+        let is_violated = run.outcome.verdict.is_violated();
+        Tried { case, run, replay: if is_violated { Replay::Unconfirmed } else { Replay::Confirmed } }
     }
 
     /// Runs the cases from `first` to just before `end`, unless the search ends among them.

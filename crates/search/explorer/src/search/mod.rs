@@ -11,6 +11,7 @@ mod execute;
 pub mod fuzz;
 mod rank;
 mod results;
+mod retries;
 mod shard;
 mod single;
 mod stats;

@@ -120,7 +120,7 @@ impl<'a> Search<'a> {
     ///
     /// If the first run used the scheduler or a snapshot, the case is replayed without them when it
     /// does not pass, or when `replays` is set. A failure that `is_trusted` accepts is never
-    /// replayed.
+    /// replayed, and neither is a case whose checker has given up.
     pub(crate) fn run(
         &mut self,
         seed: Seed,
@@ -138,14 +138,14 @@ impl<'a> Search<'a> {
             Some(first) if first.outcome.verdict.anomaly().is_some_and(is_trusted) => {
                 return Tried { case, run: first, replay: Replay::Confirmed };
             }
+            Some(first) if first.checking.is_undecided => first,
             Some(first) if first.outcome.verdict.holds() && !replays => first,
-            first => {
+            Some(first) => {
                 let mut cold = runner.run(&case);
-                if let Some(first) = first {
-                    replay = self.compare_runs(seed, &case, &first.outcome, &mut cold.outcome);
-                }
+                replay = self.compare_runs(seed, &case, &first.outcome, &mut cold.outcome);
                 cold
             }
+            None => runner.with(Purpose::Search).run(&case),
         };
 
         // Metrics should describe ordinary runs, not those that the scheduler has prolonged.

@@ -2,6 +2,7 @@
 
 mod determinism;
 mod invocation;
+mod hard_cases;
 mod repeats;
 mod round_trip;
 mod text;

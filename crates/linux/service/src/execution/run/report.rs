@@ -100,6 +100,7 @@ pub(super) fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> R
         evidence: ended.evidence,
         observed: std::mem::take(&mut state.driven.recovery.observed),
         liveness: std::mem::take(&mut state.clients.answers.found),
+        checker: ended.checker,
         log: std::mem::take(&mut state.driven.log),
         struck,
         has_lost_writes,

@@ -198,6 +198,8 @@ impl Binding {
             restartable: _,
             serial: _,
             only_starts: _,
+            // A check during the shared start has only a few scripted calls, so any budget will do.
+            is_first_try: _,
         } = &order.job.attempt;
         let told = &self.told;
 
