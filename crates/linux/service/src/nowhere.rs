@@ -172,6 +172,10 @@ impl SharedRun {
         match *self.nothing {}
     }
 
+    pub(crate) fn skips_script(&self) -> bool {
+        false
+    }
+
     pub(crate) fn rot_file(&self, _: NodeId, _: &str) {
         match *self.nothing {}
     }

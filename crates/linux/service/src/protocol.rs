@@ -73,8 +73,10 @@ pub(crate) enum Course {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Attempt {
     /// The kinds of scripted faults that a driver skips: all of them in a control. The function of
-    /// a Rust test skips none.
+    /// a Rust test ignores this.
     pub(crate) omitted: Faults,
+    /// Whether the function of a Rust test skips the faults that a service must recover from.
+    pub(crate) skips_script: bool,
     pub(crate) patience: Patience,
     /// The requests that a control makes instead of the case's calls.
     pub(crate) serial: Option<Serial>,

@@ -262,7 +262,7 @@ impl Machine {
     /// Blocks the machine's syncs until [`resume`](Self::resume). Its other threads keep running.
     #[doc(alias = "stalled_sync")]
     pub fn stall_syncs(&self) {
-        self.shared.inject(None, Kind::StalledSync { node: self.id, lasts: Duration::MAX });
+        self.disturb(None, Kind::StalledSync { node: self.id, lasts: Duration::MAX });
     }
 
     /// Ends a scripted pause, and a scripted stall of syncs.
@@ -319,9 +319,16 @@ impl Machine {
         self.break_connections(peer, Phase::Open, 0, Breakage::Silence);
     }
 
+    /// Injects a fault that a service must recover from, unless the run is a control without those.
+    fn disturb(&self, peer: Option<&Self>, fault: Kind) {
+        if !self.shared.skips_script() {
+            self.shared.inject(peer.map(|peer| peer.id), fault);
+        }
+    }
+
     fn break_connections(&self, peer: Option<&Self>, phase: Phase, nth: u32, breakage: Breakage) {
         let kind = Kind::Break { node: self.id, phase, nth, breakage };
-        self.shared.inject(peer.map(|peer| peer.id), kind);
+        self.disturb(peer, kind);
     }
 
     /// Makes lookups of the machine's names fail, until [`restore_lookups`](Self::restore_lookups).
@@ -348,12 +355,12 @@ impl Machine {
     }
 
     fn disturb_lookups(&self, lookups: LookupFault) {
-        self.shared.inject(None, Kind::Dns { node: self.id, lookups, lasts: Duration::MAX });
+        self.disturb(None, Kind::Dns { node: self.id, lookups, lasts: Duration::MAX });
     }
 
     /// Restarts the machine at another address. Its names follow, and the old address goes silent.
     pub fn restart_at_new_address(&self) {
-        self.shared.inject(None, Kind::NewAddress { node: self.id, down: Duration::ZERO });
+        self.disturb(None, Kind::NewAddress { node: self.id, down: Duration::ZERO });
     }
 
     /// Restarts the machine with its new version. It keeps that version when it crashes.

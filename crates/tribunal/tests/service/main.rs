@@ -44,6 +44,7 @@ mod raw_calls;
 mod replicas;
 mod restarts;
 mod schedules;
+mod scripted_recovery;
 mod scripts;
 mod settings;
 mod solo;

@@ -23,6 +23,7 @@ pub(super) struct ControlKey {
     case: u64,
     serial: Option<Serial>,
     is_patient: bool,
+    skips_script: bool,
 }
 
 impl Processes {
@@ -37,7 +38,7 @@ impl Processes {
         self.control_with(request, case, Attempt { serial, ..Attempt::default() })
     }
 
-    /// Like [`control`](Self::control), with the serial run and the patience of `attempt`.
+    /// Like [`control`](Self::control), with the other settings of `attempt`.
     pub(super) fn control_with(
         &self,
         request: &Request,
@@ -46,8 +47,12 @@ impl Processes {
     ) -> Ran {
         let mut request = control_request(request, case);
         let is_patient = attempt.patience != Patience::None;
-        let key =
-            ControlKey { case: hash(&request.case), serial: attempt.serial.clone(), is_patient };
+        let key = ControlKey {
+            case: hash(&request.case),
+            serial: attempt.serial.clone(),
+            is_patient,
+            skips_script: attempt.skips_script,
+        };
         request.attempt = Attempt { omitted: ALL_KINDS, ..attempt };
 
         if let Some(known) = self.memory().controls.get(&key) {

@@ -7,6 +7,9 @@
 //!    - A wait is excused if the operation waits there too, and another operation ends that wait,
 //!      as a `push` does for a `pop`. If none is seen to end it, the case counts as unchecked,
 //!      unless the whole service hangs: then no operation is left that could end it.
+//!
+//!    Controls run the test's function, and so its scripted faults. If it has any, the controls
+//!    without those must agree, or damage that only a scripted restart does would be excused.
 //! 2. Otherwise the case runs again, with all the time that its servers may take. A suspicion that
 //!    remains and has no excuse is a violation.
 
@@ -23,7 +26,7 @@ use checkers::Verdict;
 use explorer::Data;
 use explorer::output::one_line;
 use node::NodeId;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use world::{Call, Network, Seed};
@@ -62,6 +65,10 @@ impl Processes {
                 break;
             };
 
+            // A function that leaves a machine down or cut off may not expect it to come back.
+            let must_survive_script = ran.evidence.facts.contains(&Fact::ScriptedFault)
+                && !ran.liveness.has_unended_fault;
+
             let mut standing = None;
             for mut suspicion in std::mem::take(&mut ran.liveness.suspicions) {
                 let controls = Controls {
@@ -71,9 +78,15 @@ impl Processes {
                     servers: suspicion.servers.clone(),
                     is_patient,
                     is_down: ran.liveness.is_down,
+                    skips_script: false,
+                    has_failed: Cell::new(false),
                     facts: RefCell::default(),
                 };
-                if controls.excuse(&mut suspicion, &mut attempt.excused) {
+                let mut excused = attempt.excused.clone();
+                if controls.excuse(&mut suspicion, &mut excused)
+                    && !(must_survive_script && controls.blames_script(&suspicion))
+                {
+                    attempt.excused = excused;
                     facts.extend(controls.facts.into_inner());
                 } else {
                     standing.get_or_insert(suspicion.anomaly);
@@ -117,6 +130,10 @@ struct Controls<'a> {
     is_patient: bool,
     /// Whether nothing works in the case.
     is_down: bool,
+    /// Whether the test's function skips its scripted faults.
+    skips_script: bool,
+    /// Whether that function has failed without them.
+    has_failed: Cell<bool>,
     /// The doubts that an excuse leaves, and what may settle those of other cases.
     facts: RefCell<Vec<Fact>>,
 }
@@ -149,6 +166,22 @@ impl Controls<'_> {
         }
         excused.failures.insert(shape(&self.show(op)), *servers);
         true
+    }
+
+    /// Returns whether a suspicion has no excuse once the scripted faults are skipped. A function
+    /// may wait for its fault's effect, or assert it. Its controls then fail, and show nothing.
+    fn blames_script(&self, suspicion: &Suspicion) -> bool {
+        let controls = Controls {
+            servers: self.servers.clone(),
+            // Whether the service has leaked something is already decided.
+            is_down: false,
+            skips_script: true,
+            has_failed: Cell::new(false),
+            facts: RefCell::default(),
+            ..*self
+        };
+        let is_excused = controls.excuse(&mut suspicion.clone(), &mut Excused::default());
+        !is_excused && !controls.has_failed.get()
     }
 
     fn excuses_wait(&self, Suspicion { excuse, shapes, .. }: &Suspicion) -> bool {
@@ -225,10 +258,23 @@ impl Controls<'_> {
         self.facts.borrow_mut().push(fact);
     }
 
+    /// Runs a control, and notes whether it has failed.
+    fn control(&self, case: ServiceCase) -> Ran {
+        let attempt = Attempt { skips_script: self.skips_script, ..Attempt::default() };
+        let control = self.engine.control_with(self.request, case, attempt);
+        if self.skips_script && !control.outcome.verdict.holds() {
+            self.has_failed.set(true);
+        }
+        control
+    }
+
     /// Runs a control. One without a verdict cannot show that anything works, so it must not lead
     /// to a violation. It leaves a doubt instead.
     fn run(&self, case: ServiceCase) -> Option<Ran> {
-        let control = self.engine.control(self.request, case, None);
+        if self.has_failed.get() {
+            return None;
+        }
+        let control = self.control(case);
         let Verdict::Unknown(why) = &control.outcome.verdict else { return Some(control) };
 
         let text = format!("a server may be stuck, but the run without faults failed: {why}");
@@ -243,6 +289,10 @@ impl Controls<'_> {
     /// Returns whether some operation ends the wait of `op`: if the same client makes it in
     /// between, as an unlock, or if another client does, as a change that `op` watches for.
     fn can_be_ended(&self, op: &Data) -> bool {
+        if self.has_failed.get() {
+            return false;
+        }
+
         // An operation with the same numbers, such as the same key, is the likeliest.
         let numbers = |op: &Data| self.show(op).replace(|c: char| !c.is_numeric(), "");
         let mut others = self.engine.workload.sample();
@@ -279,7 +329,7 @@ impl Controls<'_> {
             }
         }
 
-        let control = self.engine.control(self.request, case, None);
+        let control = self.control(case);
         control.outcome.operations.1 > 0
             && !waiters.iter().any(|call| control.liveness.silent.contains(&call.id))
     }

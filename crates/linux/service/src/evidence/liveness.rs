@@ -80,6 +80,8 @@ pub(crate) struct Liveness {
     pub(crate) suspicions: Vec<Suspicion>,
     /// Whether no kind of operation works at any server.
     pub(crate) is_down: bool,
+    /// Whether the body has ended with a scripted fault in progress.
+    pub(crate) has_unended_fault: bool,
     /// The result of a control that looks for that.
     pub(crate) exhaustion: Exhaustion,
 }

@@ -62,6 +62,8 @@ impl SharedRun {
         }
 
         self.state().close_trace(verdict);
+        let has_unended_fault = self.state().has_scripted_faults();
+        self.state().clients.answers.found.has_unended_fault = has_unended_fault;
         self.end_scripted_faults();
         heal_now(&mut self.state());
         let is_calm =

@@ -71,8 +71,19 @@ impl SharedRun {
         read(open.result.insert(result.unwrap_or_else(|_| Err(Failure::Info(NO_ANSWER.into())))))
     }
 
+    /// Returns whether this run is a control that skips the scripted faults.
+    pub(crate) fn skips_script(&self) -> bool {
+        self.state().binding.skips_script()
+    }
+
     /// Applies a scripted action to a machine, including the start that follows a restart.
     pub(crate) fn act_on_machine(&self, node: NodeId, action: MachineAction) {
+        // A wipe is meant to lose data, and the start of a machine that is down is no fault.
+        let is_start = action == MachineAction::Restart && !self.state().is_up(node);
+        if action != MachineAction::Wipe && !is_start && self.skips_script() {
+            return;
+        }
+
         self.state().act_on_machine(node, action);
         self.perform_deferred();
         if let MachineAction::Restart | MachineAction::Wipe = action {
@@ -93,6 +104,10 @@ impl SharedRun {
     /// Acts on the links between `node` and `peer`, or all other nodes if `peer` is `None`.
     pub(crate) fn act_on_links(&self, node: NodeId, peer: Option<NodeId>, action: LinkAction) {
         let state = &mut *self.state();
+        if state.binding.skips_script() {
+            return;
+        }
+
         let others = peer.map_or("the other nodes".to_owned(), |peer| state.topology.name(peer));
         let name = state.topology.name(node);
         let (what, text) = match action {
@@ -164,6 +179,7 @@ impl State {
     pub(in crate::execution) fn note_scripted_fault(&mut self) {
         self.findings.add(Fact::ScriptedFault);
         self.faults.scripted.outlasts_heal |= self.faults.is_healed();
+        self.clients.answers.doubt_successes();
     }
 
     /// Traces the start or the end of a scripted fault, and returns the origin of its consequences.
@@ -249,14 +265,17 @@ impl State {
 
     /// Returns whether a generated or a scripted fault may still be in progress.
     pub(in crate::execution) fn has_faults(&self) -> bool {
+        !self.faults.is_healed() || self.has_scripted_faults()
+    }
+
+    /// Returns whether the script keeps a machine down, paused, stalled or cut off.
+    pub(in crate::execution) fn has_scripted_faults(&self) -> bool {
         let is_hit = |machine: &Machine| {
             let is_stalled =
                 machine.stalls.keys().any(|id| self.faults.service.started()[id].is_scripted);
             machine.scripted.is_stopped || machine.scripted.is_paused || is_stalled
         };
-        !self.faults.is_healed()
-            || self.faults.scripted.affects_links()
-            || self.topology.machines().any(is_hit)
+        self.faults.scripted.affects_links() || self.topology.machines().any(is_hit)
     }
 
     /// Returns the next line of a node's output that contains `text`, and skips those before it.

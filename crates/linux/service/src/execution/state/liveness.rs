@@ -62,6 +62,14 @@ impl Answers {
         }
     }
 
+    /// Makes the successes so far count as before the heal, because a scripted fault follows them.
+    pub(in crate::execution) fn doubt_successes(&mut self) {
+        self.confirmed.clear();
+        for success in &mut self.successes {
+            success.began_after_heal = false;
+        }
+    }
+
     /// Records that a call has gone unanswered. Any server may be the cause, because the test's
     /// code chooses where a call really goes.
     pub(in crate::execution) fn add_silence(&mut self, call: u32, has_hung: bool) {

@@ -80,6 +80,7 @@ struct Told {
     /// The scene up to which the body has replayed a journey.
     scene: Option<String>,
     omitted: Option<Faults>,
+    skips_script: Option<bool>,
     patience: Option<Patience>,
     error_shapes: Option<Vec<u64>>,
     excused: Option<Excused>,
@@ -137,6 +138,12 @@ impl Binding {
         *self.told.omitted.insert(omitted)
     }
 
+    /// Returns [`Attempt::skips_script`].
+    pub(in crate::execution) fn skips_script(&mut self) -> bool {
+        let skips = self.attempt().skips_script;
+        *self.told.skips_script.insert(skips)
+    }
+
     /// Returns [`Attempt::patience`].
     pub(in crate::execution) fn patience(&mut self) -> Patience {
         let patience = self.attempt().patience;
@@ -190,6 +197,7 @@ impl Binding {
     pub(in crate::execution) fn agrees_with(&self, order: &Order) -> bool {
         let Attempt {
             omitted,
+            skips_script,
             patience,
             error_shapes,
             excused,
@@ -205,6 +213,7 @@ impl Binding {
 
         told.quotas.as_ref().is_none_or(|(most, quotas)| order.quotas(*most) == *quotas)
             && told.omitted.is_none_or(|told| told == *omitted)
+            && told.skips_script.is_none_or(|told| told == *skips_script)
             && told.patience.as_ref().is_none_or(|told| told == patience)
             && told.error_shapes.as_ref().is_none_or(|told| told == error_shapes)
             && told.excused.as_ref().is_none_or(|told| told == excused)
