@@ -1,12 +1,15 @@
 //! Tests `agree` and `never_decreases`: they find damage that no client sees.
 
-use super::green::reports;
+use super::green::{report, reports};
 use super::{asks, count, counted};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tribunal::__private::Attribute;
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
@@ -86,4 +89,45 @@ fn outside_a_test_nothing_is_formatted_or_compared() {
     tribunal::agree("entry", Unformatted, Unformatted);
     tribunal::never_decreases("term", [2, 0]);
     tribunal::never_decreases("term", [1, 9]);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn replicas_without_an_invariant_get_one_hint() {
+    let test = super::named("service::invariants::replicas_without_an_invariant_get_one_hint");
+    let report = report(&Attribute { seeds: 4, faults: "none", ..test }, |trial| peers(trial, false));
+    assert!(report.contains("HOLDS"), "{report}");
+    assert_eq!(report.matches(HINT).count(), 1, "{report}");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn replicas_with_an_invariant_get_no_hint() {
+    let test = super::named("service::invariants::replicas_with_an_invariant_get_no_hint");
+    let report = report(&Attribute { seeds: 4, faults: "none", ..test }, |trial| peers(trial, true));
+    assert!(report.contains("HOLDS") && !report.contains(HINT), "{report}");
+}
+
+const HINT: &str = "call `probe::agree`";
+
+/// Runs two replicas, each of which sends a request to the first.
+async fn peers(trial: Trial, has_invariant: bool) -> Verdict {
+    let machines = trial.nodes("replica", 2..=2);
+    let leader = machines[0].address();
+    for machine in &machines {
+        machine.serve(move |address| async move {
+            if has_invariant {
+                tribunal::agree("leader of a term", 1, leader);
+            }
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+                let mut stream = TcpStream::connect(leader).await?;
+                stream.write_u8(0).await?;
+                stream.read_u32().await
+            });
+            count(address).await
+        });
+    }
+    trial.clients(1, asks, counted).await;
+    Verdict::Holds
 }

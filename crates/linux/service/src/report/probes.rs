@@ -77,6 +77,18 @@ impl Searched<'_> {
         compared
     }
 
+    /// Suggests invariants to a passing Rust test whose in-process replicas state none.
+    pub(crate) fn invariant_hint(&self) -> Option<Field> {
+        let has_replicas = self.totals.facts.keys().any(|fact| matches!(fact, Fact::Replicates(_)));
+        let is_own_code = !self.test.has_driver() && self.totals.has(&Fact::Closure);
+        let has_passed = self.report.cases > 1 && self.report.verdict().holds();
+
+        let hint = "replicas can diverge unseen: call `probe::agree` for each term's leader and \
+            each applied entry";
+        (has_replicas && is_own_code && has_passed && self.compared().is_empty())
+            .then(|| field!("hint", "{hint}"))
+    }
+
     /// Returns the line about the invariants, if there are any.
     pub(crate) fn invariants(&self) -> Option<Field> {
         let compared = self.compared().into_iter();

@@ -75,6 +75,7 @@ impl Trials<'_> {
                 lines.extend(searched.untested());
             }
             lines.extend(searched.untested_probes());
+            lines.extend(searched.invariant_hint());
         }
 
         let mut gaps = service.gaps.clone();
