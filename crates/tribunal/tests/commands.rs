@@ -113,6 +113,34 @@ async fn service(trial: Trial) -> Verdict {
     unique(&trial.clients(1, || Just(0), ask).await)
 }
 
+/// Reports another leader at each start.
+async fn invariant(trial: Trial) -> Verdict {
+    let server = trial.node("server");
+    let starts = server.folder().join("starts");
+    server.serve(move |_| elect_itself(starts.clone()));
+    trial.clients(1, || Just(0_u8), async |_, _| Ok(())).await;
+    trial.heal().await;
+    Verdict::Holds
+}
+
+async fn elect_itself(starts: PathBuf) -> std::io::Result<()> {
+    let leader = fs::read(&starts).unwrap_or_default().len();
+    append_start(&starts, leader)?;
+    state_leader(leader);
+    std::future::pending().await
+}
+
+#[inline(never)]
+fn append_start(starts: &Path, earlier: usize) -> std::io::Result<()> {
+    std::hint::black_box(fs::write(starts, ".".repeat(earlier + 1)))
+}
+
+#[inline(never)]
+fn state_leader(leader: usize) {
+    tribunal::agree("leader", 1, leader);
+    std::hint::black_box(());
+}
+
 /// Refuses to start again after a crash, because of its stale lock.
 async fn program(trial: Trial) -> Verdict {
     let flag = if is_fixed() { "-p " } else { "" };
@@ -167,6 +195,7 @@ fn play_test(subject: &str, package: &'static str) {
     let sweep = Sweep::key_value::<Files>().max_batch(1).batches(3).io_errors(false);
     conclude(match subject {
         "service" => run_trial(&test, service),
+        "invariant" => run_trial(&test, invariant),
         "program" => run_trial(&test, program),
         _ => run_sweep(NAME, package.as_ref(), &sweep),
     });
@@ -364,5 +393,61 @@ fn an_interrupted_test_keeps_its_failure() {
         assert!(!test.wait().expect("a status").success());
         assert!(report.contains("   VIOLATED   ") && report.contains("  saved    "), "{report}");
         assert!(!package.saved().is_empty(), "{subject}");
+    }
+}
+
+/// Finds and saves a subject's failure, and returns the id of its case.
+fn find_failure(package: &Package) -> String {
+    package.run(&format!("explore {NAME} --first --jobs 1"), 1, "VIOLATED");
+    let [found] = &package.saved()[..] else { panic!("expected one case") };
+    found.file_stem().expect("a name").to_string_lossy().into_owned()
+}
+
+/// Runs gdb to the one line that `flags` name and then to the end, and returns its output.
+#[track_caller]
+fn backtrace_at(package: &Package, id: &str, flags: &str) -> String {
+    let words = format!("debug {id} --debugger /usr/bin/gdb {flags} -- -batch -ex bt -ex continue");
+    let output = package.run(&words, 0, "verdict  VIOLATED");
+    assert_eq!(output.matches("hit Breakpoint").count(), 1, "{output}");
+    output
+}
+
+/// Returns the words of the last line of a case's full trace that contains `text`.
+fn last_line(package: &Package, id: &str, text: &str) -> Vec<String> {
+    let trace = package.run(&format!("replay {id} --trace"), 1, text);
+    let mut lines = trace.lines().filter(|line| line.contains(" ms ") && line.contains(text));
+    let line = lines.rfind(|line| line.trim_start().starts_with(char::is_numeric));
+    line.expect("a line").split_whitespace().map(str::to_owned).collect()
+}
+
+#[test]
+#[ignore = "needs gdb"]
+fn debug_stops_at_a_line_with_a_time_and_a_machine() {
+    let package = Package::new("debug", "service");
+    let id = find_failure(&package);
+
+    let reply = last_line(&package, &id, "1 bytes to client 0");
+    let output = backtrace_at(&package, &id, &format!("--at {}ms --machine server", reply[1]));
+    assert!(output.contains("::service::{"), "{output}");
+
+    package.run(&format!("debug {id} --debugger gdb --at 1h"), 64, "the trace has no such line");
+    package.run(
+        &format!("debug {id} --debugger gdb --at 1ms --machine db"),
+        64,
+        "expected one of server",
+    );
+}
+
+#[test]
+#[ignore = "needs gdb"]
+fn debug_stops_at_a_numbered_line_in_the_code_that_makes_it() {
+    let package = Package::new("debug", "invariant");
+    let id = find_failure(&package);
+
+    for (text, function) in [("\"..\" to starts", "append_start"), ("leader 1: 1", "state_leader")]
+    {
+        let number = &last_line(&package, &id, text)[0];
+        let output = backtrace_at(&package, &id, &format!("--event {number}"));
+        assert!(output.contains(function), "{output}");
     }
 }

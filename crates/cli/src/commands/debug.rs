@@ -1,18 +1,22 @@
 //! `tribunal debug`: rebuilds a package with full debug information, and runs a saved case under a
 //! debugger.
 
+use super::exec::parse_time;
+use super::replay;
 use crate::exit::Failure;
 use crate::resolve::command::notes;
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, rebuild, repros, systems, tests};
 use crate::terminal::progress;
 use clap::Args;
-use explorer::{invocation, unclaimed};
+use explorer::{invocation, trace, unclaimed};
 use process_pool::build::cargo;
-use process_pool::test_program::{ARGUMENT, CRASH, Role};
+use process_pool::test_program::{ARGUMENT, CRASH, LineKind, Role, STOPS, Stop};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
+use world::parts::Tag;
 
 /// The debuggers to look for, in order.
 const DEBUGGERS: [&str; 2] = ["gdb", "lldb"];
@@ -20,10 +24,20 @@ const DEBUGGERS: [&str; 2] = ["gdb", "lldb"];
 /// Open a saved case in gdb or lldb, with local variables and no time limit
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal debug 4f1c\n  \
+    tribunal debug 4f1c --at 1390.1ms --machine server-2\n  \
     tribunal debug 4f1c --with raft -- -ex 'break lib.rs:42' -ex run")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
     repro: String,
+    /// For a service: run to the trace's lines with this time, such as 1390.1ms
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    at: Option<Duration>,
+    /// Stop only at this machine's lines with that time
+    #[arg(long, requires = "at")]
+    machine: Option<String>,
+    /// For a service: run to the line with this number in `replay --trace`
+    #[arg(long, conflicts_with = "at")]
+    event: Option<usize>,
     /// The debugger to start [default: gdb, or else lldb]
     #[arg(long, value_name = "PROGRAM")]
     debugger: Option<String>,
@@ -48,13 +62,24 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         return Err(Failure::usage("--crash: expected the case of a store's sweep"));
     }
 
+    let is_program = unclaimed::is_of_system(&header) || unclaimed::is_of_command(name);
+    let has_stops = arguments.at.is_some() || arguments.event.is_some();
+    if has_stops && (is_program || header.engine.as_deref() != Some("service")) {
+        return Err(Failure::usage("--at and --event: expected the case of a Rust service's test"));
+    }
+
     let absolute = path.canonicalize().map_err(|error| Failure::unreadable(&path, &error))?;
     let debugger = arguments.debugger.clone().map_or_else(find_debugger, Ok)?;
     let mut command = Command::new(&debugger);
     let is_lldb = debugger.contains("lldb");
     if is_test {
-        let is_program = unclaimed::is_of_system(&header) || unclaimed::is_of_command(name);
-        prepare_for_simulation(&mut command, is_lldb, PreemptionStop::of(&saved.text, is_program));
+        // A user who names a line wants to get there without other stops.
+        let preemptions = PreemptionStop::of(&saved.text, is_program)
+            .filter(|stop| !has_stops || *stop == PreemptionStop::Stepped);
+        prepare_for_simulation(&mut command, is_lldb, preemptions);
+    }
+    if has_stops {
+        run_to_stops(&mut command, is_lldb, &find_stops(registry, arguments)?)?;
     }
     command.args(&arguments.rest).arg(if is_lldb { "--" } else { "--args" });
 
@@ -116,6 +141,51 @@ fn prepare_for_simulation(command: &mut Command, is_lldb: bool, stop: Option<Pre
             ["-ex", "break tribunal_preempts"]
         });
     }
+}
+
+/// Replays the case as `replay` does, and prints and returns the lines that the arguments name.
+fn find_stops(registry: &Registry, arguments: &Arguments) -> Result<Vec<Stop>, Failure> {
+    let replay = cases::open(registry, &arguments.repro)?.replay(true)?;
+    let node =
+        arguments.machine.as_ref().map(|name| replay::find_machine(&replay, "--machine", name));
+    let node = node.transpose()?;
+
+    let mut stops = Vec::new();
+    for (number, event) in replay::events(&replay).iter().enumerate() {
+        // A trace rounds its times, so compare with the time that it shows.
+        let has_time = arguments.at.is_some_and(|at| parse_time(&trace::time(event.at)) == Ok(at));
+        let has_machine = node.is_none_or(|node| node == event.node.index());
+        if arguments.event == Some(number) || has_time && has_machine {
+            eprintln!("stop: {number:>5} {}", replay::describe(event, &replay.names));
+            let kind = match event.tag {
+                Some(Tag::Claim) => LineKind::Claim,
+                _ if event.is_log() => LineKind::Log,
+                _ => LineKind::Event(event.what),
+            };
+            stops.push(Stop { at: event.at, node: event.node.0, kind });
+        }
+    }
+
+    if stops.is_empty() {
+        let repro = &arguments.repro;
+        return Err(Failure::usage(format!(
+            "the trace has no such line: `replay {repro} --trace` lists them all"
+        )));
+    }
+    Ok(stops)
+}
+
+/// Makes the debugger start the case, and stop at each of these lines.
+fn run_to_stops(command: &mut Command, is_lldb: bool, stops: &[Stop]) -> Result<(), Failure> {
+    let json =
+        serde_json::to_string(stops).map_err(|error| Failure::internal(error.to_string()))?;
+    command.env(STOPS, json).args(if is_lldb {
+        ["-o", "breakpoint set --name tribunal_trace_line", "-o", "run"]
+    } else {
+        ["-ex", "break tribunal_trace_line", "-ex", "run"]
+    });
+    eprintln!("note: `bt` shows the thread that makes the line, and `continue` goes to the next");
+    Ok(())
 }
 
 /// Whether the debugger can stop at the preemptions that a case lists.

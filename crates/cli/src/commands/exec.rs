@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
 }
 
 /// Parses a virtual time. Spaces are ignored, so that `1390.1 ms` can be copied from a trace.
-fn parse_time(text: &str) -> Result<Duration, &'static str> {
+pub(super) fn parse_time(text: &str) -> Result<Duration, &'static str> {
     match humantime::parse_duration(&text.replace(' ', "")) {
         Ok(time) if time.as_secs() < MAX_SECONDS => Ok(time),
         _ => Err("expected a time of the trace, such as 1390.1ms or 34s"),

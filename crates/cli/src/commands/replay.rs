@@ -90,17 +90,22 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     Ok(exit_code(&replay.replayed))
 }
 
-fn events(replay: &Replay) -> &[TraceEvent] {
+pub(super) fn events(replay: &Replay) -> &[TraceEvent] {
     world::parts::without_attachments(&replay.events)
+}
+
+/// Returns the index of the machine that `flag` names.
+pub(super) fn find_machine(replay: &Replay, flag: &str, machine: &str) -> Result<usize, Failure> {
+    let is_named = |name: &String| name.replace(' ', "-") == machine.replace(' ', "-");
+    replay.names.iter().position(is_named).ok_or_else(|| {
+        let names = replay.names.join(", ");
+        Failure::usage(format!("{flag} {machine}: expected one of {names}"))
+    })
 }
 
 /// Prints one machine's log, and returns the exit code.
 fn print_log(replay: &Replay, machine: &str) -> Result<u8, Failure> {
-    let is_named = |name: &String| name.replace(' ', "-") == machine.replace(' ', "-");
-    let Some(node) = replay.names.iter().position(is_named) else {
-        let names = replay.names.join(", ");
-        return Err(Failure::usage(format!("--log {machine}: expected one of {names}")));
-    };
+    let node = find_machine(replay, "--log", machine)?;
     print_line(folder::log(&replay.events, node).trim_end())?;
     Ok(exit_code(&replay.replayed))
 }

@@ -36,6 +36,9 @@ pub struct Config {
     pub call_time: Option<Duration>,
     /// Whether each [`Record`] gets a stack trace. This does not affect the run.
     pub backtraces: bool,
+    /// Gets the time and the activity of each [`Record`], in the thread that makes it. It must not
+    /// call the kernel.
+    pub on_record: Option<fn(u64, Activity)>,
     /// Whether a short message's record has an [`Excerpt`](crate::Excerpt) in place of a text. The
     /// labels of sends are then formatted later too, so `label_mask` must not change in the run.
     pub defers_texts: bool,
@@ -194,6 +197,9 @@ impl Kernel {
         text: String,
         payload: &[u8],
     ) -> &mut Record {
+        if let Some(hook) = self.config.on_record {
+            hook(self.now, activity);
+        }
         self.records += 1;
         let is_shown = activity == Activity::Write || activity == Activity::Send && peer.is_some();
         self.log.push(Record {

@@ -39,6 +39,8 @@ pub fn prepare_process(_: &Test, _: &Path, _: &[*const ()]) -> Result<(), String
 
 pub(crate) fn capture_logs() {}
 
+pub(crate) fn set_stops(_: Vec<process_pool::test_program::Stop>) {}
+
 pub(crate) fn hide_outputs(_: Vec<PathBuf>) {}
 
 pub(crate) fn mask_saved_case(_: &Test, text: &str) -> String {

@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use world::Faults;
+use world::{EventKind, Faults};
 
 /// The environment variable that holds the role. It is unset in the process that cargo starts.
 const ROLE: &str = "TRIBUNAL_ROLE";
@@ -27,6 +27,8 @@ const ROLE: &str = "TRIBUNAL_ROLE";
 pub const ARGUMENT: &str = "TRIBUNAL_ARGUMENTS";
 /// The environment variable that selects a store's process for [`Role::Debug`].
 pub const CRASH: &str = "TRIBUNAL_CRASH";
+/// The environment variable that lists the [`Stop`]s for [`Role::Debug`], as JSON.
+pub const STOPS: &str = "TRIBUNAL_STOPS";
 /// The environment variable that lists [`TestProgram::outputs`], like `PATH`.
 const OUTPUTS: &str = "TRIBUNAL_OUTPUTS";
 /// The variable that holds [`TestProgram::pinned`].
@@ -46,6 +48,28 @@ pub enum Role {
     Debug,
     /// Runs the [`Exec`] in [`ARGUMENT`], which is JSON. Only a system has this role.
     Exec,
+}
+
+/// A line of a service's trace, at which a debugger stops.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Stop {
+    /// Its virtual time, in nanoseconds.
+    pub at: u64,
+    /// The index of its machine.
+    pub node: u16,
+    /// What it shows.
+    pub kind: LineKind,
+}
+
+/// What a line of a service's trace shows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum LineKind {
+    /// A line of a log or of a panic's message.
+    Log,
+    /// A value that a machine has reported for an invariant.
+    Claim,
+    /// Any other event.
+    Event(EventKind),
 }
 
 /// A command to run in the middle of a saved case.
@@ -230,6 +254,15 @@ pub fn pinned() -> Option<PathBuf> {
 /// Returns the [`TestProgram::outputs`] with which this process, or its parent, was started.
 pub fn outputs() -> Vec<PathBuf> {
     std::env::var_os(OUTPUTS).iter().flat_map(std::env::split_paths).collect()
+}
+
+/// Returns the lines at which this process should stop its debugger.
+///
+/// # Errors
+/// If [`STOPS`] is malformed.
+pub fn stops() -> Result<Vec<Stop>, String> {
+    let Some(json) = std::env::var_os(STOPS) else { return Ok(Vec::new()) };
+    serde_json::from_slice(json.as_encoded_bytes()).map_err(|error| format!("{STOPS}: {error}"))
 }
 
 /// Returns libtest's name for a test, which is the test's path without the crate's name.

@@ -95,7 +95,8 @@ fn outside_a_test_nothing_is_formatted_or_compared() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn replicas_without_an_invariant_get_one_hint() {
     let test = super::named("service::invariants::replicas_without_an_invariant_get_one_hint");
-    let report = report(&Attribute { seeds: 4, faults: "none", ..test }, |trial| peers(trial, false));
+    let report =
+        report(&Attribute { seeds: 4, faults: "none", ..test }, |trial| peers(trial, false));
     assert!(report.contains("HOLDS"), "{report}");
     assert_eq!(report.matches(HINT).count(), 1, "{report}");
 }
@@ -104,7 +105,8 @@ fn replicas_without_an_invariant_get_one_hint() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn replicas_with_an_invariant_get_no_hint() {
     let test = super::named("service::invariants::replicas_with_an_invariant_get_no_hint");
-    let report = report(&Attribute { seeds: 4, faults: "none", ..test }, |trial| peers(trial, true));
+    let report =
+        report(&Attribute { seeds: 4, faults: "none", ..test }, |trial| peers(trial, true));
     assert!(report.contains("HOLDS") && !report.contains(HINT), "{report}");
 }
 

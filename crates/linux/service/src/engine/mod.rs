@@ -32,7 +32,7 @@ use checkers::Verdict;
 use explorer::subject::{Error, SavedCase};
 use process_pool::Pool;
 use process_pool::command::PROXY_VARIABLES;
-use process_pool::test_program::{Role, TestProgram, outputs};
+use process_pool::test_program::{LineKind, Role, TestProgram, outputs, stops};
 use processes::{Mode, Pools};
 use requests::judging::Judge;
 use std::hash::{Hash as _, Hasher as _};
@@ -231,6 +231,12 @@ pub fn run_in_process(test: &Test, body: Body<'_>, path: &Path) -> Result<Verdic
     // prepares the disks.
     let (prepared, disks) = prepare(test, None)?;
     execution::import_images(prepared.images.clone())?;
+
+    let stops = stops()?;
+    if stops.iter().any(|stop| stop.kind == LineKind::Log) {
+        execution::capture_logs();
+    }
+    execution::set_stops(stops);
     run_here(test, body, path, (prepared, disks), Shown { echo: true, ..Shown::default() })
 }
 

@@ -399,7 +399,8 @@ impl Processes {
             return false;
         }
         let warm = self.known_outcome(case);
-        let warm = warm.unwrap_or_else(|| self.run(self.warm_request(case, Detail::Outcome)).outcome);
+        let warm =
+            warm.unwrap_or_else(|| self.run(self.warm_request(case, Detail::Outcome)).outcome);
         self.compare(&self.request(case, Course::Planned, Detail::Outcome), &warm, Self::run)
             .is_some()
     }

@@ -55,6 +55,7 @@ pub(crate) use machines::jobs::exec_here;
 pub(crate) use run::run;
 pub use secrets::{hide_secrets, mask_credentials, mask_signature};
 pub(crate) use secrets::{mask_saved_case, masked};
+pub(crate) use state::stops::set_stops;
 pub(crate) use state::{Body, SharedRun};
 pub(crate) use tokio::time::sleep;
 pub(crate) use trace::logs::capture_logs;

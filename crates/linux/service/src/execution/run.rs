@@ -175,7 +175,16 @@ fn simulate(body: Body<'_>, order: &SharedOrder, shown: &Shown, has_sources: boo
     }
 
     drop(guard);
-    Ended { shared, outcome, evidence, checker: metering::take_usage(), calls, inputs, lookups, effects }
+    Ended {
+        shared,
+        outcome,
+        evidence,
+        checker: metering::take_usage(),
+        calls,
+        inputs,
+        lookups,
+        effects,
+    }
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.

@@ -335,7 +335,11 @@ impl Workers<'_> {
         }
         // A check for determinism would spend the full budget again, so only a failure gets one.
         let is_violated = run.outcome.verdict.is_violated();
-        Tried { case, run, replay: if is_violated { Replay::Unconfirmed } else { Replay::Confirmed } }
+        Tried {
+            case,
+            run,
+            replay: if is_violated { Replay::Unconfirmed } else { Replay::Confirmed },
+        }
     }
 
     /// Runs the cases from `first` to just before `end`, unless the search ends among them.

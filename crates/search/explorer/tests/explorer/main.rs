@@ -1,8 +1,8 @@
 //! Tests searches, traces and case files through the crate's public API.
 
 mod determinism;
-mod invocation;
 mod hard_cases;
+mod invocation;
 mod repeats;
 mod round_trip;
 mod text;

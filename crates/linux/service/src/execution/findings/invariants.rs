@@ -7,6 +7,7 @@
 use crate::evidence::Fact;
 use crate::execution::state::findings::Findings;
 use crate::execution::state::invariants::{Claimed, Comparison, Conflict};
+use crate::execution::state::stops;
 use crate::execution::state::topology::Topology;
 use checkers::Verdict;
 use explorer::output::one_line;
@@ -48,6 +49,7 @@ impl Findings {
             Shape::NeverDecreases(parts) => format!("{parts:?}"),
         };
         let new = Claimed { node, incarnation, at: kernel::now(), value, source };
+        stops::at_claim(new.at, node);
 
         let name = one_line(name);
         let Comparison { is_compared, contradicted } = match shape {

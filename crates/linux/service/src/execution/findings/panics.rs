@@ -14,7 +14,7 @@
 use crate::execution::state::input::Input;
 use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::LogLine;
-use crate::execution::state::{SharedRun, State};
+use crate::execution::state::{SharedRun, State, stops};
 use crate::test::Test;
 use checkers::{Anomaly, Verdict};
 use explorer::signature::{add_consequence, panic_anomaly, short_location};
@@ -292,7 +292,9 @@ impl Panic {
         let run = SharedRun::current();
         let state = run.as_ref().and_then(SharedRun::try_state);
         let is_late = state.is_some_and(|state| state.findings.has_verdict());
-        Self { machine: kernel::here(), at: kernel::now(), is_late, ..Self::default() }
+        let at = kernel::now();
+        stops::at_log_line(at);
+        Self { machine: kernel::here(), at, is_late, ..Self::default() }
     }
 
     /// Returns whether the harness raised the panic.

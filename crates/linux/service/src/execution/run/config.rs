@@ -1,6 +1,7 @@
 //! Chooses the kernel's settings for a case.
 
 use crate::execution::secrets::{Secrets, mask_label};
+use crate::execution::state::stops;
 use crate::job::Job;
 use crate::protocol::{Detail, Shown};
 use crate::scenario::starts;
@@ -39,6 +40,7 @@ pub(super) fn configure(
         // formatting is cheap compared with running its programs.
         defers_texts: !test.has_driver(),
         logs_effects: true,
+        on_record: Some(stops::at_record),
         logs_locked_reads: test.requests().is_some(),
         echo: shown.echo,
         strace: shown.strace.clone(),

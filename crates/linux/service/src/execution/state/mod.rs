@@ -23,6 +23,7 @@ pub(super) mod membership;
 pub(super) mod order;
 mod shared;
 pub(super) mod startup;
+pub(super) mod stops;
 pub(super) mod topology;
 pub(super) mod trace;
 mod waiters;

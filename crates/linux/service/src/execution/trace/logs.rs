@@ -3,6 +3,7 @@
 //! The capturing subscriber is installed as each simulated thread's default, so the service can
 //! still install its own global subscriber.
 
+use crate::execution::state::stops;
 use crate::execution::state::trace::{LogLine, RunEvent};
 use explorer::logs::Capture;
 use node::NodeId;
@@ -27,6 +28,7 @@ fn push(text: String) {
     kernel::end_stepping();
     if let Some(machine) = kernel::here() {
         let line = LogLine { at: kernel::now(), machine, text };
+        stops::at_log_line(line.at);
         LINES.lock().unwrap_or_else(PoisonError::into_inner).push(line);
     }
 }

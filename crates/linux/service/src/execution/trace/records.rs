@@ -6,8 +6,8 @@
 //! between two machines also becomes a *transfer*.
 
 use crate::evidence::Fact;
-use crate::execution::state::State;
 use crate::execution::state::trace::{Carrier, Transfer};
+use crate::execution::state::{State, stops};
 use crate::narration::Meaning;
 use crate::scenario::event::EventData;
 use crate::scenario::faults;
@@ -30,6 +30,7 @@ impl State {
         about: &impl Hash,
         text: impl FnOnce() -> String,
     ) {
+        stops::at_event(kernel::now(), node, what);
         self.catch_up();
         self.add(
             TraceEvent { origin, ..TraceEvent::new(kernel::now(), node, what, text()) },
