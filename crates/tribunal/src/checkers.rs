@@ -15,7 +15,7 @@ pub mod models;
 
 pub use ::checkers::{
     Anomaly, Budget, Cite, Conflict, Consistency, Decision, Explanation, Judged, Keyed, Method,
-    Model, OperationText, Options, PartReport, Report, Verdict, check, linearizable,
+    Model, OperationText, Options, PartReport, Report, StateFilter, Verdict, check, linearizable,
 };
 
 /// Checks a cache in front of a store: reads may be stale, but they return only committed versions,

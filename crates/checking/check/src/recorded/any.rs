@@ -7,7 +7,7 @@ use super::symbolic::Open;
 use checkers::models::UnownedMutex;
 use checkers::models::{Counter, FencedMutex, FetchAndAdd, KeyValue, Log, MultiRegister};
 use checkers::models::{Mutex, Queue, ReentrantFencedMutex, ReentrantMutex, Register, Set, Stack};
-use checkers::{Decision, Model};
+use checkers::{Decision, Model, StateFilter};
 use history::value::Scalar;
 use history::{Operation, Outcome};
 use std::fmt;
@@ -146,6 +146,20 @@ macro_rules! models {
                         model.decide(key, operations.map(own_operation::<$Model>))
                     })*
                     _ => unreachable!("{ONE}"),
+                }
+            }
+
+            fn unseen<'a>(
+                &'a self,
+                operations: impl Iterator<Item = Operation<'a, Self::Op, AnyRet>>,
+            ) -> Option<StateFilter<'a, AnyState>> {
+                match self {
+                    $(Self::$Name(model) => {
+                        let is_unseen = model.unseen(operations.map(own_operation::<$Model>))?;
+                        Some(Box::new(move |state| {
+                            matches!(state, AnyState::$Name(state) if is_unseen(state))
+                        }))
+                    })*
                 }
             }
 
