@@ -1,9 +1,13 @@
-//! Replicated services with planted bugs, written without knowledge of the search.
+//! Services with planted bugs, written without knowledge of the search.
 //!
-//! Each service stores two registers, and is judged only by whether its clients' history is
-//! linearizable. This file has what they share: commands, files, the wire and the workload.
+//! Each is judged only by whether its clients' history is linearizable. Those outside the library
+//! store two registers, and this file has what they share: commands, files, the wire and the
+//! workload.
 
 mod chain;
+#[path = "../common/mod.rs"]
+mod common;
+mod library;
 mod paxos;
 mod viewstamped;
 
