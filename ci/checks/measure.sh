@@ -151,40 +151,14 @@ check_search() {
   [ -n "${5:-}" ] || require_campaigns "$own" "${floors[$subjects]}" <results
 }
 
-# Runs one campaign of a service test on one core, and prints the test, whether it found a failure,
-# and its CPU time.
-service_campaign() {
-  local test=$1 number=$2 log=$1.$2 TIMEFORMAT='%U %S'
-  { time CI=true TRIBUNAL_CAMPAIGN=$number TRIBUNAL_SEEDS=100000 taskset -c "$core" \
-    timeout "$limit" ./tests.bin --exact "$test" --nocapture >"$log" 2>&1; } 2>"$log.time"
-  case $? in
-    0) echo "$test default 1 $(<"$log.time")" ;;
-    124) echo "$test default 0 $limit 0" ;;
-    *) cat "$log" >&2 && return 255 ;;
-  esac
-}
-
-# Usage: ci/check aimed [tuning | unseen] [CAMPAIGNS]
-# Counts the campaigns that find each bug in tests/benchmarks/service-search. A campaign gets one core for 10
-# seconds, so leave the machine idle. The correct versions then run TRIBUNAL_SEEDS cases, by default
-# 5,000.
+# Usage: ci/check aimed [tuning | unseen | PACKAGE]... [--seconds N] [--against COMMIT] [--help]
+# Prints the finds per CPU second of each bug in tests/benchmarks/service-search, or in other packages.
+# `--help` has the method and the other options. Arguments can select other bugs, so only a run
+# without them has a floor, and checks the correct versions.
 check_aimed() {
-  need jq taskset
-  half=${1:-tuning} campaigns=${2:-10} limit=10
-  enter_copy tests/benchmarks/service-search
-  program=$(cargo test --no-run --test "$half" --message-format json | jq -r '.executable // empty')
-  cp "$program" "$work/tests.bin"
-
-  export -f service_campaign
-  export limit
-  cd "$work"
-  for bug in $(./tests.bin --list bug_ | sed -n 's/: test$//p'); do
-    seq --format "$bug %g" "$campaigns"
-  done | xargs -L1 -P "$(nproc)" --process-slot-var core bash -c 'service_campaign "$@"' _ |
-    tee results
-  CI=true ./tests.bin --skip bug_ --test-threads 1 --nocapture
-  # Only the unseen half has a published figure. The tuning half must do no worse.
-  require_campaigns default 30 <results
+  need python3
+  [ $# -gt 0 ] || set -- tuning --floor 50 --correct 5000
+  python3 -B ci/tools/find_rates.py --directory "$target/aimed" "$@"
 }
 
 # Usage: ci/check power [ARGUMENTS OF tribunal power]

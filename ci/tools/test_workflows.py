@@ -10,7 +10,10 @@ import sys
 import tarfile
 import tempfile
 import unittest
+from collections import Counter
 from pathlib import Path
+
+from find_rates import Tally, ratio, summarize
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = ROOT / "examples/workflows"
@@ -433,6 +436,23 @@ class Floors(unittest.TestCase):
         for call in ["require_campaigns new 0", "require_bugs 0"]:
             self.assertRegex(self.error(call), "^0 of 0 ")
             self.assertRegex(self.error(call, "a old 1 2.0 0.1"), "^0 of 0 ")
+
+
+class FindRates(unittest.TestCase):
+    def ratio(self, old: int, new: int) -> tuple[str, float]:
+        """Compares these numbers of finds, in 8 CPU seconds each."""
+        return ratio(*(Tally(Counter(lost=finds), seconds=8) for finds in (old, new)))
+
+    def test_a_side_without_a_find_gives_a_bound(self) -> None:
+        self.assertEqual(self.ratio(2, 6), ("", 3))
+        self.assertEqual(self.ratio(0, 4), (">", 4))
+        self.assertEqual(self.ratio(4, 0), ("<", 0.25))
+        self.assertEqual(self.ratio(0, 0), ("?", 1))
+
+    def test_the_mean_counts_every_bug(self) -> None:
+        summary = summarize([self.ratio(1, 2), self.ratio(0, 32), self.ratio(0, 0)])
+        self.assertRegex(summary, r"3 ratios: 4\.00, with 1 lower .* 0 upper .* 1 that neither")
+        self.assertRegex(summary, r"without those .*: 8\.00$")
 
 
 def workflow(name: str) -> str:
