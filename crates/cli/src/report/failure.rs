@@ -36,7 +36,7 @@ fn rerun_command(case: &Counterexample, system: Option<&Path>) -> Option<String>
         return None;
     }
 
-    let flags = counterexample::seed_flags(&case.repro)?;
+    let flags = repro::seed_flags(&case.repro)?;
     let file = system.map(|file| paste::relative(file).display().to_string());
     let mut words =
         file.as_ref().map_or(vec!["explore", &case.scenario], |file| vec!["test", file]);

@@ -238,7 +238,7 @@ fn unclaimed_warning(
     // The test of a service or a store finds only the cases in its own folder.
     let name = &*header.case.scenario;
     let folder = repro::folder(root, name, None);
-    let is_of_test = is_of_service_or_store(header);
+    let is_of_test = header.defined_by() == repro::DefinedBy::Test;
     if is_of_test && path.parent() != Some(&folder) {
         return Some(format!(
             "{}: no test runs this saved case: move it to {}",
@@ -254,10 +254,6 @@ fn unclaimed_warning(
         return None;
     }
     Some(unclaimed::describe(shown(path).as_ref(), name))
-}
-
-fn is_of_service_or_store(header: &repro::Header) -> bool {
-    matches!(header.engine.as_deref(), Some("service" | "store"))
 }
 
 /// Returns the failure of a saved case, if its status is `fixed`. A case that `cases` cannot read
@@ -329,7 +325,7 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
         if let Some(scenario) = scenarios.iter().find(|scenario| scenario.name() == *name) {
             problems.extend(check_saved(&on_heap(&**scenario), path).err());
             count += 1;
-        } else if !is_of_service_or_store(&header) {
+        } else if header.defined_by() == repro::DefinedBy::Scenario {
             problems.push(unclaimed::describe(shown(path).as_ref(), name));
         }
     }

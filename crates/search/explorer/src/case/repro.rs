@@ -7,12 +7,14 @@
 mod files;
 
 pub use super::context::{PROCESSOR, image_input, recorded_image};
+pub use super::upgrade::engines::{DefinedBy, SIMULATION};
 pub use files::{MAX_BYTES, below, folder, id, in_ci, keep, read, save, write};
 
 pub(crate) use files::keep_unless;
 
 use super::erased::{AnyCase, typed};
 use super::space::{CaseSpace, Format};
+use super::upgrade::engines::{defined_by, simulation};
 use super::{text, upgrade, value};
 use crate::run::panic::catch;
 use crate::run::scenario::{CaseFor, Scenario};
@@ -26,15 +28,6 @@ use world::Case;
 
 /// The version of the repro format that this code writes, and the only one that it reads.
 pub const REPRO_VERSION: u32 = 1;
-
-/// The number of today's simulation of Linux, on which services, systems and stores run.
-///
-/// Raise it with each change that can alter how a saved case runs. The old behavior is not kept:
-/// an open case with a lower number that no longer fails has *drifted*, and can be refitted.
-pub const SIMULATION: u32 = 10;
-
-/// The engines whose cases run on that simulation.
-const ON_LINUX: [&str; 2] = ["service", "store"];
 
 /// Whether a saved case's bug has been fixed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -127,6 +120,13 @@ pub struct Header {
     pub case: CaseHeader,
 }
 
+impl Header {
+    /// Returns what defines the case's subject, and so can run it.
+    pub fn defined_by(&self) -> DefinedBy {
+        defined_by(self.engine.as_deref(), &self.case.scenario)
+    }
+}
+
 /// The fields of a case that can be read without its scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 pub struct CaseHeader {
@@ -210,11 +210,6 @@ impl<C> Repro<C> {
     }
 }
 
-/// Returns [`SIMULATION`], if an engine runs its cases on the simulated Linux.
-fn simulation(engine: Option<&str>) -> Option<u32> {
-    engine.filter(|engine| ON_LINUX.contains(engine)).map(|_| SIMULATION)
-}
-
 impl<C: Serialize> Repro<C> {
     /// Creates a repro with the status [`Status::Open`].
     pub fn open(anomaly: &Anomaly, digest: u64, case: C) -> Self {
@@ -257,6 +252,11 @@ pub fn origin(text: &str) -> Option<Vec<String>> {
         origin: String,
     }
     shell_words::split(&text::read::<Saved>(text).ok()?.origin).ok()
+}
+
+/// Like [`origin`], for a command that names its scenario or its test.
+pub fn seed_flags(text: &str) -> Option<Vec<String>> {
+    Some(upgrade::engines::seed_flags(&origin(text)?).to_vec())
 }
 
 /// Adds an [`origin`] to the text that [`Repro::to_text`] returned.

@@ -10,7 +10,7 @@ mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
-use crate::report::counterexample::{Counterexample, seed_flags};
+use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replay;
 use crate::report::trace;
 use crate::report::why::{Futures, Why, Without};
@@ -222,7 +222,7 @@ fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a 
 
 /// Returns the page's `seed` fact: the seed and the flags that find a repro's failure again.
 pub fn seed_fact(repro: &str) -> Option<(&'static str, String)> {
-    Some(("seed", shell_words::join(seed_flags(repro)?.get(1..)?)))
+    Some(("seed", shell_words::join(repro::seed_flags(repro)?.get(1..)?)))
 }
 
 /// Writes a failure's page into a folder, and returns its path. `command` replays the failure.

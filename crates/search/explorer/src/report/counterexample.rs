@@ -81,13 +81,6 @@ impl Counterexample {
     }
 }
 
-/// Returns the flags that find a saved failure again, for a command that names its scenario or its
-/// test. Older files also name the engine `service`, which a test's name implies.
-pub fn seed_flags(repro: &str) -> Option<Vec<String>> {
-    let flags = repro::origin(repro)?;
-    Some(flags.strip_suffix(&["--engine", "service"].map(String::from)).unwrap_or(&flags).to_vec())
-}
-
 /// Removes the flags that find a failure again, for a case that no seed generates.
 pub fn without_origin(case: Counterexample) -> Counterexample {
     let Some(flags) = repro::origin(&case.repro) else { return case };

@@ -69,10 +69,9 @@ impl Sources {
     }
 }
 
-/// Returns whether a saved case belongs to `tribunal test`. Its scenario is then the name of a
-/// file, and not the path of a test.
+/// Returns whether a saved case belongs to a `tribunal.toml`.
 pub fn is_of_system(header: &repro::Header) -> bool {
-    header.engine.as_deref() == Some("service") && !header.case.scenario.contains("::")
+    header.defined_by() == repro::DefinedBy::File
 }
 
 /// Returns whether a scenario is that of `tribunal test -- COMMAND`, such as `run-pytest::4f1c2a90`

@@ -10,8 +10,10 @@
 //! | a service's case with its settings in a machine | see [`service`] |
 //! | a store's case with `posix` | that becomes its `disk` |
 //! | an anomaly without details | see [`message`] |
+//! | an engine's name | see [`engines`] |
 //! | a signature | see [`signature`] |
 
+pub(super) mod engines;
 mod keyed;
 pub(crate) mod message;
 mod service;

@@ -29,7 +29,8 @@ pub(in crate::case) fn matches(
     let converted = without_line(saved, message);
 
     earlier_signatures(anomaly).iter().any(|earlier| earlier == saved || *earlier == converted)
-        || engine == Some("service") && saved == format!("{} / {}", anomaly.checker, anomaly.class)
+        || engine == Some(super::engines::SERVICE)
+            && saved == format!("{} / {}", anomaly.checker, anomaly.class)
         || saved == ANY_EXIT && signature::starts_with(anomaly, ANY_EXIT)
         || Parts::of_signature(saved).is_some_and(|parts| parts.matches(difference::of(anomaly)))
 }
