@@ -210,7 +210,7 @@ fn describe(failure: SavedFailure, package: &Path) -> String {
             let path = file.strip_prefix(package).unwrap_or(file).display().to_string();
             let replay = replay_command(package, &path);
             let saved = Saved { path, is_known: !counterexample.is_saved_as(file), replay };
-            vec![saved.field(), field!("replay", "{}", saved.replay)]
+            vec![saved.field(), saved.replay_field()]
         }
         Err(error) => vec![field!("unsaved", "{error}")],
     };

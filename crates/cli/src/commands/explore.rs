@@ -1,10 +1,9 @@
 //! `tribunal explore`: checks the arguments, and opens and closes the outputs of a search.
 //!
-//! `searches` runs and reports a search for each scenario, and `failures` reports what they find.
-//! `test` handles the names of a package's Rust tests.
+//! `searches` prints the table, with a search of `test_runner` for each scenario. `test` handles
+//! the names of a package's Rust tests.
 
 mod arguments;
-mod failures;
 mod searches;
 mod test;
 
@@ -18,7 +17,6 @@ use crate::terminal::{paste, progress};
 use arguments::RecordedArguments;
 pub(crate) use arguments::{Arguments, Output};
 use clap::Parser as _;
-use explorer::Exceptions as _;
 use explorer::any::On;
 use explorer::{
     AnyScenario, Broken, Budget, CaseOptions, Expected, Report, SeedToken, Strategy, field,
@@ -245,7 +243,7 @@ fn check_strategy(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 /// Converts a search that could not run reliably into the command's error.
-fn campaign_error(report: &Report, broken: &Broken) -> Failure {
+fn search_error(report: &Report, broken: &Broken) -> Failure {
     let code = match broken {
         Broken::Nondeterminism { .. } => exit::NONDETERMINISM,
         Broken::File { .. } => exit::USAGE,
@@ -257,7 +255,7 @@ fn campaign_error(report: &Report, broken: &Broken) -> Failure {
 fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> Budget {
     let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
-    let budget = Budget {
+    Budget {
         seeds: arguments.seeds.unwrap_or(test_runner::overrides::UNLIMITED),
         time: arguments.budget,
         only: None,
@@ -274,15 +272,5 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
         first: arguments.first || expects_failure,
         strategy: arguments.strategy.unwrap_or_default(),
         except: arguments.except.clone(),
-    };
-
-    match arguments.focus(scenario) {
-        // Keep the focus, so that `--seed` generates the same case as in the search. Clear
-        // `except`, so that a failure outside the focus is reported too.
-        Some(focus) if arguments.seed.is_some() => {
-            Budget { except: Vec::new(), ..budget.focused(focus) }
-        }
-        Some(focus) => budget.focused(focus),
-        None => budget,
     }
 }

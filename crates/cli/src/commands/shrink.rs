@@ -86,7 +86,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         ),
     };
     let saved = repro::save(&directory, &counterexample.repro);
-    print_line(failure::full(&counterexample, saved.as_deref().ok(), case.system.as_deref()))?;
+    let file = saved.as_deref().ok();
+    let described = failure::describe(&counterexample, file, case.system.as_deref());
+    print_line(described.with_commands(&failure::commands(file)))?;
     if saved.is_err() {
         print_line(&counterexample.repro)?;
     }

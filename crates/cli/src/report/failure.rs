@@ -2,11 +2,10 @@
 
 use crate::resolve::repros;
 use crate::terminal::paste;
-use explorer::trace::{size, system_title, title};
-use explorer::verbosity::{details, is_verbose};
-use explorer::{Counterexample, Field, counterexample, field, repro, unclaimed};
+use explorer::trace::{system_title, title};
+use explorer::{Counterexample, Field, field, repro, unclaimed};
 use std::path::Path;
-use test_runner::report::{Failure, Saved, Section};
+use test_runner::report::{Failure, Saved};
 
 /// Describes a failure. `system` is its `tribunal.toml`.
 pub(crate) fn describe<'a>(
@@ -44,63 +43,12 @@ fn rerun_command(case: &Counterexample, system: Option<&Path>) -> Option<String>
     Some(paste::line(&words))
 }
 
-/// Returns whether a failure is best repeated from its seed. CI discards the saved file.
-fn prefers_seed(saved: Option<&Path>) -> bool {
-    saved.is_none() || repro::in_ci()
-}
-
 /// Returns the field with the command `verb` on a saved case.
 pub(crate) fn command(verb: &'static str, saved: &Path) -> Field {
     field!(verb, "{}", repros::command(&[verb], saved))
 }
 
-/// Returns the whole report of a failure.
-pub(crate) fn full(case: &Counterexample, saved: Option<&Path>, system: Option<&Path>) -> Section {
-    let mut section = describe(case, saved, system).section(prefers_seed(saved));
-    let fields = &mut section.fields;
-    if let Some(known) =
-        fields.get_mut(1).filter(|_| saved.is_some_and(|path| !case.is_saved_as(path)))
-    {
-        known.text += "; --repros DIR saves this one";
-    }
-
-    // Without --verbose, the size in the headline is enough.
-    let mut shrinking = Vec::from_iter(details(describe_shrinking(case, saved)));
-    if let Some(saved) = saved {
-        let resume = || field!("resume", "{}", repros::command(&["shrink"], saved));
-        shrinking.extend(case.cut_short.then(resume));
-        fields.extend(details([command("view", saved)]));
-        if repro::header(saved, &case.repro).is_ok_and(|header| header.engine.is_none()) {
-            fields.extend(details([command("why", saved)]));
-        }
-    }
-    fields.splice(1..1, shrinking);
-    section
-}
-
-/// Says how far a case was shrunk, or else which command shrinks it.
-fn describe_shrinking(case: &Counterexample, saved: Option<&Path>) -> Option<Field> {
-    let Counterexample { before, runs, .. } = case;
-    if *runs == 0 {
-        return saved.filter(|saved| case.is_saved_as(saved)).map(|saved| command("shrink", saved));
-    }
-
-    // The original size does not count the injected delays, so a case that has only those would
-    // seem to grow.
-    let after = counterexample::size(case);
-    let seems_to_grow = *before == case.after && size(*before) != after;
-    let from = if seems_to_grow { "to".to_owned() } else { size(*before) + " →" };
-    Some(field!("shrunk", "{from} {after} ({runs} runs)"))
-}
-
-/// Returns the report of a failure that was saved without shrinking. It has no trace.
-pub(crate) fn short(case: &Counterexample, saved: Option<&Path>) -> Section {
-    let Failure { title, rerun, .. } = describe(case, saved, None);
-    let mut section = Section::violated(&title, &case.anomaly);
-    if is_verbose() || prefers_seed(saved) {
-        section.lead.extend(rerun.map(|command| field!("rerun", "{command}")));
-    }
-    section.fields.extend(saved.map(|saved| command("replay", saved)));
-    section.fields.extend(details(saved).map(|saved| command("shrink", saved)));
-    section
+/// Returns the formatter of the commands on a failure's file.
+pub(crate) fn commands(saved: Option<&Path>) -> impl Fn(&str) -> String {
+    move |verb| saved.map(|saved| repros::command(&[verb], saved)).unwrap_or_default()
 }

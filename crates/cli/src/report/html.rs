@@ -1,7 +1,6 @@
 //! `explore --report DIR`: the page of a search, with a page for each of its failures.
 
 use crate::exit::Failure;
-use crate::report::text::conclusions;
 use crate::resolve::repros;
 use crate::terminal::paste;
 use explorer::page::{Inside, save};
@@ -10,6 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use test_runner::exit::is_expected;
+use test_runner::report::statistics::conclusions;
 
 const INDEX: &str = "index.html";
 

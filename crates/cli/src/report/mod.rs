@@ -6,4 +6,4 @@ pub(crate) mod html;
 pub(crate) mod results;
 pub(crate) mod shards;
 pub(crate) mod summary;
-pub(crate) mod text;
+pub(crate) mod table;

@@ -35,7 +35,7 @@ pub fn of_test(searched: &process_pool::test_program::Searched) -> u8 {
 
 /// Returns the code of a scenario's search. Unless the user has named the scenario, the expected
 /// verdict counts as success, even if it is a violation.
-pub fn of_scenario(report: &Report, is_named: bool) -> u8 {
+pub(crate) fn of_scenario(report: &Report, is_named: bool) -> u8 {
     match report.verdict() {
         _ if !is_named && is_expected(report) => HOLDS,
         // The search missed the bug in a scenario that is known to be broken, so its verdicts on
@@ -47,7 +47,7 @@ pub fn of_scenario(report: &Report, is_named: bool) -> u8 {
 
 /// Like [`of_scenario`], for a shard. Missing a mark or an expected bug is no error, because
 /// another shard may reach it. A case without a verdict makes the whole search unknown.
-pub fn of_shard(report: &Report, is_named: bool) -> u8 {
+pub(crate) fn of_shard(report: &Report, is_named: bool) -> u8 {
     match report.verdict() {
         Verdict::Violated(_) if is_named || !is_expected(report) => VIOLATED,
         _ if report.interrupted || report.unknown > 0 && report.findings.is_empty() => UNKNOWN,
@@ -61,7 +61,7 @@ pub fn is_expected(report: &Report) -> bool {
 }
 
 /// Returns whether a scenario holds with the mutant `handle_twice`, as a correct protocol may.
-pub fn tolerates_duplicates(report: &Report) -> bool {
+pub(crate) fn tolerates_duplicates(report: &Report) -> bool {
     let mutant = report.mutant.as_deref().and_then(|mutant| mutant.split('(').next());
     mutant == Some(MutationKind::HandleTwice.name()) && report.verdict().holds()
 }

@@ -10,6 +10,7 @@ pub mod nested;
 pub mod overrides;
 pub mod report;
 mod saved;
+mod scenario;
 mod steps;
 #[cfg(feature = "processes")]
 mod test;
@@ -17,7 +18,8 @@ mod watch;
 
 pub use explored::{Explored, explore, explore_with};
 pub use saved::{replay, replay_all, replay_saved};
-pub use steps::{Failures, Found, SavedFailure, Scope, search};
+pub use scenario::{Findings, ScenarioSearch};
+pub use steps::{Failures, Found, SavedFailure, Scope};
 #[cfg(feature = "processes")]
 pub use test::{Settings, Test, conclude, run};
 pub use watch::{Outlook, print};

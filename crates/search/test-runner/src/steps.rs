@@ -41,7 +41,7 @@ pub struct Found {
 ///
 /// # Errors
 /// If the subject has no such seed, cannot be divided into shards, or refuses their results.
-pub fn search(
+pub(crate) fn search(
     subject: &dyn Subject,
     budget: &Budget,
     scope: &Scope,

@@ -1,38 +1,37 @@
-//! Runs one search for each scenario of `tribunal explore`, and reports its result.
+//! Prints the table of `tribunal explore`, and writes each scenario's results to the outputs.
 //!
 //! If the user has *named* scenarios, each gets a full report, and any violation fails the command.
 //! In a search of all scenarios, some are known to be broken, so only a verdict other than the
 //! expected one gets details and fails the command.
 
-use super::{Arguments, budget, campaign_error};
+use super::{Arguments, budget, search_error};
 use crate::exit::{self, Failure, worse};
+use crate::report::failure;
 use crate::report::html::Pages;
 use crate::report::results::Results;
 use crate::report::shards::{ScenarioResult, ShardResult as _};
 use crate::report::summary::Summary;
-use crate::report::text::{self, Table};
+use crate::report::table::Table;
 use crate::resolve::repros;
 use crate::terminal::print::note;
 use crate::terminal::progress;
-use crate::terminal::width::wrap;
-use explorer::Exceptions as _;
+use crate::terminal::width::{width, wrap};
 use explorer::any::On;
-use explorer::subject::OnEngine;
-use explorer::{AnyScenario, Budget, Drafts, Expected, Finding, Focus, Report, signature, trace};
+use explorer::{AnyScenario, Effort, Expected, Finding, repro, signature};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use test_runner::exit::{is_expected, of_scenario, of_shard};
+use test_runner::exit::is_expected;
 use test_runner::report::{json, junit};
-use test_runner::{Failures, Found, Scope};
-use world::{FaultKind, Faults};
+use test_runner::{Findings, Found, SavedFailure, ScenarioSearch, Scope};
 
 /// The searches of one command, and what they have shown so far.
 pub(super) struct Searches<'a> {
-    pub(super) arguments: &'a Arguments,
+    arguments: &'a Arguments,
     engine: On<'a>,
-    pub(super) stop: &'a AtomicBool,
-    pub(super) results: &'a mut Results,
-    pub(super) pages: Option<&'a mut Pages>,
+    stop: &'a AtomicBool,
+    results: &'a mut Results,
+    pages: Option<&'a mut Pages>,
     /// Whether the rows are grouped under headings that say which verdict is expected.
     is_grouped: bool,
     table: Table,
@@ -116,53 +115,42 @@ impl<'a> Searches<'a> {
     fn run_one(&mut self, scenario: &dyn AnyScenario) -> Result<u8, Failure> {
         let arguments = self.arguments;
         let is_named = arguments.names_scenarios();
-        let budget = &budget(scenario, arguments, self.engine);
-        let subject = &OnEngine { scenario, narrow: budget.narrow.clone() };
-        let drafts = Drafts::for_search(&arguments.repro_root(scenario), &scenario.name(), budget)
-            .despite_stale(scenario.erased())
-            .despite_unfocused(scenario.erased(), budget);
-        let Found { mut report, shard, failure, passing_trace } =
-            self.search(subject, budget, &drafts)?;
+        let search = &self.prepare(scenario);
+        let findings = self.search(scenario, search)?;
+        let Findings { found, focus, statistics, .. } = &findings;
+        let report = &found.report;
 
-        // The focus changes the report's findings, so it is applied before any output.
-        let missed = report.not_exercised(budget.expected_faults(&scenario.shape()));
-        let focus = if arguments.seed.is_some() { None } else { arguments.focus(scenario) };
-        let mut details = focus.map(|focus| settle_focus(focus, &mut report)).unwrap_or_default();
-        details += &text::details(&report, arguments.seeds);
-        details += &text::not_exercised(&report, missed);
-
-        let report = &report;
-        self.write_row(report, shard.as_deref(), focus, missed)?;
+        self.write_row(&findings)?;
         if let Some(broken) = &report.broken {
-            drafts.clear();
-            return Err(campaign_error(report, broken));
+            search.drafts.clear();
+            return Err(search_error(report, broken));
         }
-        if let Some(trace) = passing_trace.filter(|_| is_named) {
+        if let Some(trace) = found.passing_trace.as_ref().filter(|_| is_named) {
             self.results.print(format!("\n{}", trace.join("\n")))?;
         }
 
-        let code = if shard.is_some() { of_shard } else { of_scenario }(report, is_named);
+        let code = findings.exit_code(is_named);
         let mut case = junit::Case {
             name: scenario.name(),
             problem: (code != exit::HOLDS).then(|| report.verdict()),
             output: String::new(),
             time: report.elapsed,
         };
-        let failures = Failures { subject, budget, report };
-        let failure = failure.filter(|_| !arguments.shrink);
-        let saved = self.report_failures(scenario, &failures, &drafts, failure, &mut case.output);
-        case.output += &details;
+        let saved = self.report_failures(scenario, search, found, &mut case.output);
+        case.output += &statistics.to_string();
         self.results.suite.cases.push(case);
         let saved = saved?;
 
         // The statistics follow the failures, which matter more to a reader.
-        if shard.is_none() && (is_named || !is_expected(report)) {
+        if found.shard.is_none() && (is_named || !is_expected(report)) {
             let gap = if report.findings.is_empty() { "" } else { "\n" };
-            self.results.print(wrap(&format!("{gap}{details}")))?;
+            self.results.print(wrap(&format!("{gap}{statistics}")))?;
         }
         let totals = self.engine.map(|engine| engine.totals()).unwrap_or_default();
         if !totals.is_empty() {
-            self.results.print(wrap(&text::totals(&totals)))?;
+            let totals = Vec::from_iter(totals.iter().map(|(what, n)| format!("{n} {what}")));
+            let line = format!("  faults with an effect so far: {}", totals.join(", "));
+            self.results.print(wrap(&line))?;
         }
         if report.verdict().holds() && arguments.mutant.is_none() {
             repros::warn_about_open(scenario, self.engine);
@@ -179,74 +167,126 @@ impl<'a> Searches<'a> {
         Ok(code)
     }
 
-    /// Runs the cases that the flags select, and shows their progress.
+    /// Returns the search that the flags select.
+    fn prepare<'s>(&self, scenario: &'s dyn AnyScenario) -> ScenarioSearch<'s> {
+        let arguments = self.arguments;
+        let scope = match (arguments.seed, &arguments.shard_results, arguments.shard) {
+            (Some(seed), ..) => Scope::Seed(seed),
+            (_, Some(shards), _) => Scope::Merge(shards.of(&scenario.name())),
+            (.., Some(shard)) => Scope::Shard(shard),
+            _ => Scope::Whole,
+        };
+        let budget = budget(scenario, arguments, self.engine);
+        let repros = arguments.repro_root(scenario);
+        ScenarioSearch::new(scenario, budget, scope, arguments.focus(scenario), &repros)
+    }
+
+    /// Runs a search under a progress bar.
     fn search(
         &self,
-        subject: &OnEngine<'_>,
-        budget: &Budget,
-        drafts: &Drafts,
-    ) -> Result<Found, Failure> {
-        let arguments = self.arguments;
-        let name = subject.scenario.name();
-        let (scope, cases) = match (arguments.seed, &arguments.shard_results, arguments.shard) {
-            (Some(seed), ..) => (Scope::Seed(seed), 1),
-            (_, Some(shards), _) => (Scope::Merge(shards.of(&name)), 0),
-            (.., Some(shard)) => (Scope::Shard(shard), budget.seeds / u64::from(shard.of())),
-            _ => (Scope::Whole, budget.seeds),
-        };
-
-        // `Drafts` saves failing cases, unshrunk, while the search is still running. A search of
-        // all scenarios uses it only where no failure is expected.
+        scenario: &dyn AnyScenario,
+        search: &ScenarioSearch<'_>,
+    ) -> Result<Findings, Failure> {
+        // A search of all scenarios saves a failure at once only where none is expected.
         let expects_failure =
-            arguments.mutant.is_some() || subject.scenario.shape().expected != Expected::Holds;
-        let drafts = (arguments.names_scenarios() || !expects_failure).then_some(drafts);
-        let search = |progress: &_| test_runner::search(subject, budget, &scope, progress);
-        progress::track_search(&name, cases, self.stop, drafts, search).map_err(Failure::usage)
+            self.arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
+        let has_drafts = self.arguments.names_scenarios() || !expects_failure;
+        let drafts = has_drafts.then_some(&search.drafts);
+
+        let run = |progress: &_| search.run(progress, width());
+        progress::track_search(&scenario.name(), search.cases(), self.stop, drafts, run)
+            .map_err(Failure::usage)
     }
 
-    /// Writes a search's JSON line and its row of the table. `shard` is the result for `merge`.
-    fn write_row(
-        &mut self,
-        report: &Report,
-        shard: Option<&str>,
-        focus: Option<Focus>,
-        missed: Faults,
-    ) -> Result<(), Failure> {
-        if let Some(shard) = shard {
-            let share = serde_json::from_str(shard).expect("a scenario's shard is a `Share`");
-            let result = ScenarioResult { scenario: report.scenario.clone(), share };
-            self.results.write_line(&result.to_line(&self.arguments.to_words()))?;
-            return self.results.print(self.table.shard_row(report, missed));
-        }
-
-        let mut line = json::report(report, is_expected(report));
-        line["not_exercised"] = missed.iter().map(FaultKind::name).collect();
-        if let Some(focus) = focus {
-            line["focus"] = focus.to_string().into();
-        }
-        self.results.write_line(&line)?;
-        self.results.print(self.table.row(report, missed))
-    }
-}
-
-/// Removes the failures outside the [focus](Arguments::focus) from the report, and returns a text
-/// that describes them and the focus. If no failure is within the focus, the first failure outside
-/// it becomes the finding, so that the scenario is not reported as holding.
-fn settle_focus(focus: Focus, report: &mut Report) -> String {
-    let others = std::mem::take(&mut report.known);
-    let mut text = format!("  focus: {focus}; --no-focus or --faults lifts it\n");
-    for Finding { anomaly, count, .. } in &others {
-        let cases = trace::plural(*count as usize, "case");
-        text += &match anomaly.signature() {
-            same if same == focus.signature => {
-                format!("  the same violation in other circumstances: {cases}\n")
-            }
-            other => format!("  outside the focus: {other}, in {cases}\n"),
+    /// Writes a search's JSON line and its row of the table.
+    fn write_row(&mut self, findings: &Findings) -> Result<(), Failure> {
+        let Found { report, shard, .. } = &findings.found;
+        let Some(shard) = shard else {
+            self.results.write_line(&findings.json())?;
+            return self.results.print(self.table.row(report, findings.missed));
         };
+
+        let share = serde_json::from_str(shard).expect("a scenario's shard is a `Share`");
+        let result = ScenarioResult { scenario: report.scenario.clone(), share };
+        self.results.write_line(&result.to_line(&self.arguments.to_words()))?;
+        self.results.print(self.table.shard_row(report, findings.missed))
     }
-    if report.findings.is_empty() {
-        text += "  no case failed within the focus: try more cases\n";
-        report.findings.extend(others.into_iter().next());
+
+    /// Shrinks a search's failures under a progress bar, and reports each one once it is saved.
+    /// Adds the reports to `junit`, and returns the first file.
+    fn report_failures(
+        &mut self,
+        scenario: &dyn AnyScenario,
+        search: &ScenarioSearch<'_>,
+        Found { report, failure, .. }: &Found,
+        junit: &mut String,
+    ) -> Result<Option<PathBuf>, Failure> {
+        let Self { arguments, stop, .. } = *self;
+        let failures = search.failures(report);
+        // The failure of a single seed runs again only to be shrunk.
+        let mut ready = failure.clone().filter(|_| !arguments.shrink);
+        let mut explain = |finding: &_| match ready.take() {
+            Some(case) => Ok(Some(case)),
+            None if arguments.output.no_shrink => failures.explain(finding, None),
+            None => {
+                let effort = &Effort::default();
+                let shrink = || failures.explain(finding, Some(effort));
+                progress::track_shrinking(&report.scenario, stop, effort, shrink)
+            }
+        };
+        let prepare = |finding: &_| Ok(explain(finding)?.map(|case| search.with_flags(case)));
+
+        let mut first = None;
+        for (Finding { seed, anomaly, .. }, saved) in failures.save_each(&search.drafts, prepare) {
+            let saved = saved.inspect_err(|_| search.drafts.clear());
+            match saved.map_err(|broken| search_error(report, &broken))? {
+                Some(saved) => {
+                    let path = self.report_failure(scenario, saved, is_expected(report), junit)?;
+                    first = first.or(path);
+                }
+                None => self.results.print(format!(
+                    "  seed {seed} failed once, but not on a second run: {anomaly}"
+                ))?,
+            }
+        }
+
+        search.drafts.clear();
+        Ok(first)
     }
-    text
+
+    /// Writes one failure to each output. Returns its file, if it could be saved.
+    fn report_failure(
+        &mut self,
+        scenario: &dyn AnyScenario,
+        SavedFailure { case, path: saved, is_minor }: SavedFailure,
+        is_expected: bool,
+        junit: &mut String,
+    ) -> Result<Option<PathBuf>, Failure> {
+        let path = saved.as_deref().ok();
+        let failure = failure::describe(&case, path, None);
+        self.results.write_line(&json::failure(&failure))?;
+
+        let section = match is_minor {
+            true => failure.brief(&failure::commands(path)),
+            false => failure.with_commands(&failure::commands(path)),
+        };
+        if !is_minor {
+            *junit += &format!("{section}\n\n");
+            // A page that cannot be written is reported at the end, and does not stop the run.
+            if let Some(pages) = &mut self.pages
+                && let Err(error) = pages.add_failure(scenario, &case, path)
+            {
+                self.results.defer_error(error);
+            }
+        }
+
+        if self.arguments.names_scenarios() || !is_expected {
+            self.results.print(format!("\n{section}\n"))?;
+        }
+        // Print the repro's text if saving failed, or if the file will be lost with the CI machine.
+        if saved.is_err() || (repro::in_ci() && !is_expected) {
+            self.results.print(&case.repro)?;
+        }
+        Ok(saved.map_err(|error| self.results.defer_error(error.into())).ok())
+    }
 }

@@ -7,7 +7,7 @@ use super::{Explored, Files};
 use crate::caller::Caller;
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved};
 use crate::watch::{Outlook, Watch, print};
-use crate::{Failures, Scope};
+use crate::{Failures, Scope, steps};
 use explorer::Exceptions as _;
 use explorer::abandon::unless_abandoned;
 use explorer::subject::{SavedCase, Subject};
@@ -67,7 +67,7 @@ pub(crate) fn run(
         return Ok(explored);
     }
     if plan.is_one_seed() {
-        let found = crate::search(subject, &plan.budget, &plan.scope, &Progress::default())?;
+        let found = steps::search(subject, &plan.budget, &plan.scope, &Progress::default())?;
         // The trace of a failure is printed with its report instead.
         if let Some(trace) = found.passing_trace {
             println!("{}", printable(&trace.join("\n")));
@@ -113,7 +113,7 @@ fn search_and_shrink(
     };
 
     watch.during(|| {
-        let found = crate::search(subject, &plan.budget, &plan.scope, progress)?;
+        let found = steps::search(subject, &plan.budget, &plan.scope, progress)?;
         let failures = Failures { subject, budget: &plan.budget, report: &found.report };
         let effort = plan.shrink_time.is_some().then_some(effort);
         let mut cases = Vec::new();
