@@ -68,13 +68,46 @@ impl Scheduler {
     }
 }
 
-#[test]
-#[should_panic = "thread 0 becomes Ready, but is Ready"]
-fn a_thread_cannot_be_queued_twice() {
-    let mut scheduler = Scheduler::default();
-    scheduler.threads.push(super::Thread::new(crate::id::Id::TEST, 0));
-    scheduler.transition(0, &[Status::New], Status::Ready);
-    assert!(scheduler.is_consistent());
+#[cfg(test)]
+mod tests {
+    use crate::id::{Id, ThreadId};
+    use crate::state::{Config, Kernel};
 
-    scheduler.transition(0, &[Status::Blocked], Status::Ready);
+    /// Returns a kernel and its two ready threads.
+    fn two_threads() -> (Kernel, [ThreadId; 2]) {
+        let mut kernel = Kernel::new(Config::default());
+        let threads = [kernel.spawn(Id::TEST), kernel.spawn(Id::TEST)];
+        assert!(kernel.scheduler.is_consistent());
+        (kernel, threads)
+    }
+
+    #[test]
+    #[should_panic = "becomes Ready, but is Ready and not [Blocked]"]
+    fn a_thread_cannot_be_queued_twice() {
+        let (mut kernel, [thread, _]) = two_threads();
+        kernel.unblock(thread);
+    }
+
+    #[test]
+    #[should_panic = "becomes Ready, but is Killed and not [Blocked]"]
+    fn a_killed_thread_cannot_be_woken() {
+        let (mut kernel, [thread, _]) = two_threads();
+        kernel.kill_thread(thread);
+        kernel.unblock(thread);
+    }
+
+    #[test]
+    #[should_panic = "becomes Ended, but is Ready and not [Running]"]
+    fn only_the_running_thread_can_end() {
+        let (mut kernel, [thread, _]) = two_threads();
+        kernel.end_thread(thread);
+    }
+
+    #[test]
+    #[should_panic = "a thread has neither blocked nor yielded"]
+    fn two_threads_cannot_run_at_once() {
+        let (mut kernel, _) = two_threads();
+        kernel.next_thread();
+        kernel.next_thread();
+    }
 }
