@@ -146,17 +146,17 @@ fn a_failure_is_a_trace_and_a_file_that_replays() {
     explorer::verbosity::enable();
     let (told, saved) = failed("vault");
     // Continuous integration also prints the file, which it would lose.
-    let (story, file) = told.split_once("\n# A case that").unwrap_or((&told, ""));
+    let (report, file) = told.split_once("\n# A case that").unwrap_or((&told, ""));
     assert_eq!(!file.is_empty(), repro::in_ci());
-    assert!(story.lines().count() <= 40, "{story}");
-    assert!(story.starts_with("vault   VIOLATED   lost: "), "{story}");
+    assert!(report.lines().count() <= 40, "{report}");
+    assert!(report.starts_with("vault   VIOLATED   lost: "), "{report}");
     for words in
         ["  seed 0x", "shrunk to 1 node, 1 op, 1 fault", "FAULT power loss", "\n  saved    "]
     {
-        assert!(story.contains(words), "no {words:?} in:\n{story}");
+        assert!(report.contains(words), "no {words:?} in:\n{report}");
     }
     assert!(saved.parent().is_some_and(|folder| folder.ends_with("vault")), "{saved:?}");
-    let mut last = story.lines().rev();
+    let mut last = report.lines().rev();
     let view = last.next().unwrap_or_default();
     let replay_line = last.next().unwrap_or_default();
     assert!(replay_line.starts_with("  replay   tribunal::replay(&scenario, \""), "{replay_line}");
@@ -215,7 +215,7 @@ fn a_fixed_case_that_fails_says_so() {
     edit(&saved, "status = \"open\"", "status = \"fixed\"");
     let told = panic_of(|| replay(&forgetful("fixed"), &saved));
     assert!(told.contains("fixed, but it fails: VIOLATED   lost: "), "{told}");
-    assert!(told.contains("FAULT power loss"), "with its story: {told}");
+    assert!(told.contains("FAULT power loss"), "with its trace: {told}");
     // The search finds the same case. It is no new one, and what it was is not forgotten.
     let root = saved.ancestors().nth(2).expect("the folder of repros");
     let trial = tribunal::explore_with(&forgetful("fixed"), Budget::seeds(2_000), root);

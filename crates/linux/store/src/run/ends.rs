@@ -2,7 +2,7 @@
 
 use super::case::{End, Op};
 use super::protocol::{
-    Change, ChangeKind, Ending, Reply, Request, Step, Story, Upkeep, Want, Write,
+    Change, ChangeKind, Details, Ending, Reply, Request, Step, Upkeep, Want, Write,
 };
 use super::record::{Recorded, Recording};
 use kernel::{
@@ -33,7 +33,7 @@ pub(super) fn reply(request: &Request, recording: &Recording) -> (Reply, Vec<Ima
             if let Some(disk) = disk_at(steps, &end) {
                 builder.add_one(disk, end.clone());
                 if request.want == Want::Trace {
-                    builder.reply.story = story(recording, disk, &end);
+                    builder.reply.details = details(recording, disk, &end);
                 }
             }
         }
@@ -184,7 +184,7 @@ impl Builder {
 }
 
 /// Describes a run up to its end, at which it has this disk.
-fn story(recording: &Recording, disk: &Snapshot, end: &End) -> Story {
+fn details(recording: &Recording, disk: &Snapshot, end: &End) -> Details {
     let steps = recording.steps[..=end.step].iter().enumerate().map(|(index, step)| {
         let count = end.changes.filter(|_| index == end.step);
         let changes = changes(step, count.unwrap_or(usize::MAX));
@@ -195,7 +195,7 @@ fn story(recording: &Recording, disk: &Snapshot, end: &End) -> Story {
         rest.skip(end.changes.unwrap_or(recording.steps[end.step].history.points.len())).collect();
     let (writeback, loss) = (disk.writeback(), end.lost.clone().map(Loss::Listed));
     let writes = loss.as_ref().map_or_else(|| writeback.evictions(), |loss| writeback.report(loss));
-    Story {
+    Details {
         steps: steps.collect(),
         writes: writes.iter().map(|write| explain(write, &later)).collect(),
         stacks: recording.stacks.clone(),

@@ -24,7 +24,7 @@ pub(crate) struct Request {
 pub(crate) enum Want {
     /// The process's own end.
     Own,
-    /// The same, with a [`Story`].
+    /// The same, with [`Details`].
     Trace,
     /// A crash and a complete power loss after the last step.
     Last,
@@ -82,7 +82,7 @@ pub(crate) struct Reply {
     pub(crate) digests: Vec<u64>,
     /// The number of disk states that were left out.
     pub(crate) skipped: usize,
-    pub(crate) story: Story,
+    pub(crate) details: Details,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -105,7 +105,7 @@ pub(crate) struct Ending {
 
 /// The details of a process that only people read.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Story {
+pub(crate) struct Details {
     /// For each step up to the end: when it returned, and what it did to the disk.
     pub(crate) steps: Vec<(u64, Vec<Change>)>,
     /// The unsynced writes at a power loss, and the evicted pages.

@@ -40,7 +40,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use trace::{LANES, Story};
+use trace::{LANES, TracedCase};
 use world::Seed;
 
 /// A sweep as the subject of a test.
@@ -101,8 +101,8 @@ pub fn debug(
 }
 
 impl Store<'_> {
-    fn story(&self, case: &Case) -> Story {
-        Story::of(&self.pool, self.sweep.contract, case)
+    fn traced(&self, case: &Case) -> TracedCase {
+        TracedCase::of(&self.pool, self.sweep.contract, case)
     }
 
     /// Explains a finding, after shrinking it if there is an `effort`. Fails if it is flaky.
@@ -129,16 +129,16 @@ impl Store<'_> {
         };
         let runs = pool.runs() - earlier_runs;
         check_repeats(&small)?;
-        let story = self.story(&small.case);
-        let repro = Repro::open(&small.anomaly, story.digest(), &small.case).on(Some(crate::NAME));
+        let traced = self.traced(&small.case);
+        let repro = Repro::open(&small.anomaly, traced.digest(), &small.case).on(Some(crate::NAME));
         let text = repro.to_text().map_err(|reason| Broken::File { seed, reason })?;
-        let mut found = counterexample::bare(self.name(), seed, story.digest(), small.anomaly);
+        let mut found = counterexample::bare(self.name(), seed, traced.digest(), small.anomaly);
         found.repro = text;
         found.before = before;
         found.after = small.case.size();
         found.runs = runs;
         found.cut_short = cut_short;
-        let (trace, events) = story.tell();
+        let (trace, events) = traced.tell();
         found.story = trace.lines;
         found.links = trace.links;
         found.events = events;

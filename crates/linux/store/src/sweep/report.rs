@@ -54,7 +54,7 @@ impl Store<'_> {
             None => None,
         };
         let trace =
-            unknown.iter().flat_map(|(finding, _)| self.story(&finding.case).tell().0.lines);
+            unknown.iter().flat_map(|(finding, _)| self.traced(&finding.case).tell().0.lines);
         let mut lines = Vec::from_iter(trace.map(Field::plain));
         for (finding, count) in violations.iter().skip(1).chain(others()) {
             let count = plural(*count, "failure");

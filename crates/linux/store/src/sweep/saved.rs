@@ -2,7 +2,7 @@
 
 use super::Store;
 use super::replay::{Finding, Start, Stop};
-use super::trace::{LANES, Story};
+use super::trace::{LANES, TracedCase};
 use crate::run::case::Case;
 use explorer::subject::{Cases, Error, Export, SavedCase};
 use explorer::{Counterexample, Effort, Outcome, Replay, Replayed, Repro, Verdict, Why, repro};
@@ -26,10 +26,10 @@ pub(super) fn verdict(finding: Option<&Finding>) -> Verdict {
 
 impl Store<'_> {
     /// Runs a saved case, and returns its failure and its trace.
-    fn run_saved(&self, saved: &Repro<Case>) -> (Option<Finding>, Story) {
+    fn run_saved(&self, saved: &Repro<Case>) -> (Option<Finding>, TracedCase) {
         let finding = self.failure(&saved.case, &|finding| saved.matches(&finding.anomaly));
-        let story = self.story(finding.as_ref().map_or(&saved.case, |finding| &finding.case));
-        (finding, story)
+        let traced = self.traced(finding.as_ref().map_or(&saved.case, |finding| &finding.case));
+        (finding, traced)
     }
 
     /// Runs a case, and returns its failure. A change to the store or the case can move the call at
@@ -56,13 +56,17 @@ impl Store<'_> {
 impl Cases for Store<'_> {
     fn replay(&self, case: &SavedCase, _: bool) -> Result<Replay, Error> {
         let saved = parse(case)?;
-        let (finding, story) = self.run_saved(&saved);
+        let (finding, traced) = self.run_saved(&saved);
         let verdict = verdict(finding.as_ref());
-        let (trace, events) = story.tell();
+        let (trace, events) = traced.tell();
         Ok(Replay {
             status: saved.status,
             replayed: Replayed::of(&saved, &verdict),
-            outcome: Outcome { verdict, digest: story.digest(), ..Outcome::unknown(String::new()) },
+            outcome: Outcome {
+                verdict,
+                digest: traced.digest(),
+                ..Outcome::unknown(String::new())
+            },
             expected_digest: saved.digest,
             story: trace.lines,
             links: trace.links,
@@ -84,8 +88,8 @@ impl Cases for Store<'_> {
     fn refit(&self, case: &SavedCase) -> Result<String, Error> {
         let saved = parse(case)?;
         match self.run_saved(&saved) {
-            (Some(finding), story) if saved.matches(&finding.anomaly) => {
-                let digest = repro::hex(story.digest());
+            (Some(finding), traced) if saved.matches(&finding.anomaly) => {
+                let digest = repro::hex(traced.digest());
                 let refitted = Repro { case: finding.case, digest, ..saved };
                 refitted.on(Some(crate::NAME)).to_text().map_err(Error::Internal)
             }
@@ -94,10 +98,10 @@ impl Cases for Store<'_> {
     }
 
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
-        let (finding, story) = self.run_saved(&parse(case)?);
+        let (finding, traced) = self.run_saved(&parse(case)?);
         Ok(finding
             .filter(|finding| !finding.is_unknown)
-            .map(|finding| self.why_of(finding, &story)))
+            .map(|finding| self.why_of(finding, &traced)))
     }
 
     fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {

@@ -25,13 +25,13 @@ const MAX_LOST: usize = 8;
 pub(super) const LANES: [&str; 2] = ["store", "client 0"];
 
 /// A case, run once more with all details.
-pub(super) struct Story {
+pub(super) struct TracedCase {
     processes: Vec<(Process, Reply)>,
     /// The image on which each process started.
     pub(super) images: Vec<Image>,
 }
 
-impl Story {
+impl TracedCase {
     pub(super) fn of(pool: &Pool, contract: Contract, case: &Case) -> Self {
         let (mut start, mut processes, mut images) = (Start::first(case, contract), vec![], vec![]);
         for (nth, process) in (1..).zip(&case.processes) {
@@ -72,18 +72,19 @@ impl Story {
 
             let mut now = 0;
             for (step, outcome, changes) in steps(process, reply) {
-                let end = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
+                let end = reply.details.steps.get(step).map_or(now, |(end, _)| *end);
                 told.step(process.describe(step), now..end, outcome, changes);
                 now = end;
             }
 
-            told.trace.extend(reply.story.stacks.lines().skip(1).map(|line| format!("    {line}")));
+            told.trace
+                .extend(reply.details.stacks.lines().skip(1).map(|line| format!("    {line}")));
             if let Some(end) = self.ending(nth, process) {
                 let fault = told.event(now, EventKind::Fault, end.to_owned());
                 told.trace.push(format!("    {}", end.to_uppercase()), fault);
             }
-            told.losses(now, &reply.story.writes);
-            rules.extend(reply.story.writes.iter().flat_map(|write| write.rules.clone()));
+            told.losses(now, &reply.details.writes);
+            rules.extend(reply.details.writes.iter().flat_map(|write| write.rules.clone()));
         }
 
         let rules = rules.iter().map(|(name, meaning)| field!("rule", "{name}: {meaning}"));
@@ -93,7 +94,8 @@ impl Story {
 
     /// Describes the I/O error of the process with this index.
     pub(super) fn error(&self, index: usize) -> Option<String> {
-        let mut changes = self.processes.get(index)?.1.story.steps.iter().flat_map(|(_, all)| all);
+        let mut changes =
+            self.processes.get(index)?.1.details.steps.iter().flat_map(|(_, all)| all);
         let Change { text, site, .. } = changes.find(|change| change.kind == ChangeKind::Error)?;
         Some(format!("I/O error: {text}{}", first_site(site)))
     }
@@ -112,7 +114,7 @@ impl Story {
             }
             (step, ..) => format!("{fault} after {}", process.describe(step)),
         };
-        if let Some(lost) = reply.story.writes.iter().find(|write| !write.rules.is_empty()) {
+        if let Some(lost) = reply.details.writes.iter().find(|write| !write.rules.is_empty()) {
             text += &format!(": {}{}; {}", lost.text, first_site(&lost.site), lost.sync);
         }
         Some(text)
@@ -226,7 +228,7 @@ fn steps<'a>(
 ) -> impl Iterator<Item = (usize, Option<&'a StepResult>, &'a [Change])> {
     let cut = process.end.as_ref().filter(|end| end.changes.is_some()).map(|end| end.step);
     reply.steps.iter().enumerate().map(move |(step, result)| {
-        let changes = reply.story.steps.get(step).map_or(&[][..], |(_, changes)| changes);
+        let changes = reply.details.steps.get(step).map_or(&[][..], |(_, changes)| changes);
         (step, (cut != Some(step)).then_some(&result.outcome), changes)
     })
 }

@@ -3,7 +3,7 @@
 use super::Store;
 use super::replay::{Finding, Start, Stop};
 use super::shrink::drop_step;
-use super::trace::{LANES, Story};
+use super::trace::{LANES, TracedCase};
 use crate::run::case::{Case, End, Op};
 use explorer::why::{Futures, Nearest, Part, Turning, Why, Without};
 use world::{EventKind, Seed, TraceEvent};
@@ -20,10 +20,14 @@ struct Variant {
 }
 
 impl Store<'_> {
-    pub(super) fn why_of(&self, Finding { case, anomaly, .. }: Finding, story: &Story) -> Why {
-        let (signature, events) = (anomaly.signature(), story.tell().1);
+    pub(super) fn why_of(
+        &self,
+        Finding { case, anomaly, .. }: Finding,
+        traced: &TracedCase,
+    ) -> Why {
+        let (signature, events) = (anomaly.signature(), traced.tell().1);
         let is_same = |finding: &Finding| finding.anomaly.signature() == signature;
-        let variants = variants(&case, story);
+        let variants = variants(&case, traced);
         // Without an operation, a fault may need another place. A fault that is gone has none.
         let run = |Variant { case, fault, .. }: &Variant| match fault {
             None => self.failure(case, &is_same),
@@ -46,7 +50,7 @@ impl Store<'_> {
         let last_fault = variants.iter().zip(&parts).rfind(|(variant, _)| variant.fault.is_some());
         let last_fault = last_fault.filter(|(_, part)| part.without == Without::Passes);
         let nearest = last_fault.map(|(Variant { what, case, .. }, _)| {
-            let passing = self.story(case).tell().1;
+            let passing = self.traced(case).tell().1;
             let first = events.iter().zip(&passing).take_while(|(a, b)| a == b).count();
             Nearest { change: format!("without {what}"), first, events: passing }
         });
@@ -82,7 +86,7 @@ impl Store<'_> {
 
 /// Returns a variant of the case for each of its operations and faults, in their order. A power
 /// loss becomes a crash, and a crash a clean shutdown.
-fn variants(case: &Case, story: &Story) -> Vec<Variant> {
+fn variants(case: &Case, traced: &TracedCase) -> Vec<Variant> {
     let mut variants = Vec::new();
     for (index, process) in case.processes.iter().enumerate() {
         let mut add = |what: String, is_fault: bool, edit: &dyn Fn(&mut Case)| {
@@ -96,10 +100,10 @@ fn variants(case: &Case, story: &Story) -> Vec<Variant> {
                 add(op.to_string(), false, &|case| drop_step(&mut case.processes[index], step));
             }
         }
-        if let Some(what) = story.error(index) {
+        if let Some(what) = traced.error(index) {
             add(what, true, &|case| case.processes[index].error = None);
         }
-        if let Some(what) = story.end(index) {
+        if let Some(what) = traced.end(index) {
             add(what, true, &|case| {
                 let process = &mut case.processes[index];
                 process.end = process.end.take().filter(|end| end.lost.is_some());
