@@ -1,7 +1,7 @@
 //! Reports how a case differs from its nearest serial run.
 //!
-//! A *serial run* makes one request at a time, without faults. By now, the oracle has found that
-//! none has the case's results. This file chooses the difference to show, and builds:
+//! By now, the oracle has found that no serial run has the case's results. This file chooses the
+//! difference to show, and builds:
 //!
 //! - The [`Damage`]: the kind of result that is wrong, and its paths. The engine compares it with
 //!   that of smaller cases, and so finds the requests that the signature names.

@@ -1,8 +1,8 @@
 //! `tribunal exec`: runs a command on a machine, at any moment of a system's saved case.
 //!
-//! A *system* is the set of programs that a `tribunal.toml` describes. Its runs are deterministic,
-//! so a replay up to some time restores that moment. A user can then inspect what the trace does
-//! not show, such as a database's locks. Other cases are refused: they have no such machines.
+//! A system's runs are deterministic, so a replay up to some time restores that moment. A user can
+//! then inspect what the trace does not show, such as a database's locks. Other cases are refused:
+//! they have no such machines.
 //!
 //! This file only checks the arguments and prepares the images. It then replaces this process with
 //! the system's test program, which replays the case and runs the command.

@@ -1,7 +1,7 @@
 //! `tribunal power`: measures how fast each strategy finds mutants.
 //!
-//! A *mutant* is a protocol with a planted bug. Each gets several searches. Each
-//! scenario is also searched without a mutant, where any failure is a false alarm.
+//! Each mutant gets several searches. Each scenario is also searched without a mutant, where any
+//! failure is a false alarm.
 
 mod measured;
 mod table;

@@ -4,9 +4,8 @@
 //! cases for another process, or to run a command in a saved case. Before a search, the disks are
 //! prepared, and a *first run* without faults shows that the system starts and how long it takes.
 //!
-//! The search mixes random cases with those of a *sweep*, which tries one fault at each step of a
-//! call. A *journey* is a workload whose requests are recorded from a user's script. It has a sweep
-//! of its own.
+//! The search mixes random cases with those of a systematic search, which tries one fault at each
+//! step of a call. A journey has such a search of its own.
 
 use crate::config::file::{Expected, File};
 use crate::config::{System, containers, load, vary, warnings};

@@ -1,8 +1,7 @@
 //! Finds the statements of a failing run whose results differ from those of a serial run.
 //!
-//! A *serial run* makes the same requests one at a time and without faults. For example, two
-//! concurrent requests both get `0 rows` from a `SELECT`, but in the serial run they get `0 rows`
-//! and `1 row`. That statement explains the race, so the report must show it.
+//! For example, two concurrent requests both get `0 rows` from a `SELECT`, but in the serial run
+//! they get `0 rows` and `1 row`. That statement explains the race, so the report must show it.
 //!
 //! Finding it takes one more run, so this happens only for a report. No verdict depends on it. Only
 //! statements before the failing run's *horizon* count, because later events cannot have caused the

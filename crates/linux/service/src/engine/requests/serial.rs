@@ -1,7 +1,6 @@
 //! Makes the runs that a [`Judge`] and the sweep ask for, and applies the judge's ruling to a case.
 //!
-//! A *serial run* has no faults, and makes one request at a time. A judge needs dozens of them, so
-//! they continue from the snapshot of a *start*: the time in which the machines get ready.
+//! A judge needs dozens of serial runs, so they continue from a snapshot of the started machines.
 //!
 //! A *patient run* repeats a case with more time for its state to settle before that is read. A
 //! case's *damage* says which of its results differ from the serial runs. The *sweep* is the

@@ -1,8 +1,8 @@
 //! The evidence of one run about recovery: how operations ended, and which machines exit.
 //!
-//! The parent module compares this with the evidence of runs without faults. The *heal* is the end
-//! of all faults. A *round* is one run of the final command, or of a client, after the heal. A
-//! *refusal* is a failure that a healthy system may return, such as "sold out".
+//! The parent module compares this with the evidence of runs without faults. A *round* is one run
+//! of the final command, or of a client, after the heal. A *refusal* is a failure that a healthy
+//! system may return, such as "sold out".
 
 use crate::evidence::Fact;
 use crate::evidence::doubts::Refusal;

@@ -1,8 +1,7 @@
 //! Runs the clients. Each makes its share of the case's calls, on its own machine.
 //!
-//! The *history* records the start and the end of each call for the checkers. There, a *process*
-//! has at most one open operation, so a client gets a new process id after an unknown outcome. A
-//! client *gives up* on a call after the case's timeout. The *heal* ends all faults.
+//! In the history, a process has at most one open operation, so a client gets a new process id
+//! after an unknown outcome. A client gives up on a call after the case's timeout.
 
 use super::attempts::{Attempts, Stragglers};
 use crate::connections;

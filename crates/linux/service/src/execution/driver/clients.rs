@@ -1,7 +1,7 @@
 //! Starts the workload's clients, and with them the faults.
 //!
-//! A *case* is one generated set of calls and faults. A client's *quota* is the number of
-//! operations that it may perform. The clients start in one of three ways:
+//! A client's *quota* is the number of operations that it may perform. The clients start in one of
+//! three ways:
 //!
 //! - The *first run* has no case. It measures the clients without generated faults, so that cases
 //!   can be generated to fit their timing.

@@ -1,9 +1,6 @@
 //! Adds to a run's trace, and to the search's statistics.
 //!
-//! A *trace* is the account of one run that the user reads. A *search* is all the cases of a
-//! test. Its report sums up their *marks*, which count labeled events such as a command's success,
-//! and their *samples*, which are measurements. A *history* is the list of operations and results
-//! that a checker judges.
+//! A search's report sums up the marks and the measurements of its cases.
 
 use super::Driver;
 use crate::execution::state::SharedRun;

@@ -7,9 +7,9 @@
 //! after losing its connection can look the same. Only a run without faults tells them apart, so
 //! this file records the exit, and `evidence::recovery` judges it.
 //!
-//! A *case* is a run's generated input. Those of the *sweep* try a fault at each step of a request
-//! in turn. An *eager* case starts services without waiting until their dependencies are ready,
-//! unless Docker would wait too.
+//! The cases of the systematic search try a fault at each step of a request in turn. An *eager*
+//! case starts services without waiting until their dependencies are ready, unless Docker would
+//! wait too.
 
 use crate::evidence::Fact;
 use crate::evidence::recovery::FinishedTask;

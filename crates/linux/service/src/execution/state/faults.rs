@@ -4,8 +4,7 @@
 //! kinds that protocols have too are in the *plan*, and are known by their indices there. Those
 //! that only services have are known by their ids.
 //!
-//! The *heal* ends the generated faults. A run may also *branch*: go on with another seed, and
-//! without the faults that are still to come.
+//! A run may also *branch*: go on with another seed, and without the faults that are still to come.
 
 use super::topology::Topology;
 use crate::scenario::ServiceCase;

@@ -1,10 +1,9 @@
 //! The sweep of a journey: which writes race in which scene, and in what order.
 //!
-//! A *journey* is the recorded HTTP requests of a user's script. A write's *scene* is the state of
-//! the system just before it, and the other writes that succeed there are its *partners*.
-//! A *pair* is two different writes, which race if one is a partner in the scene of the other. A
-//! write is *visible* if a read shows its effect. A scene is *usable* if its write replays as
-//! recorded, and its serial runs succeed and agree. [`passes`] has more terms.
+//! A write's *scene* is the state of the system just before it, and the other writes that succeed
+//! there are its *partners*. A *pair* is two different writes, which race if one is a partner in
+//! the scene of the other. A write is *visible* if a read shows its effect. A scene is *usable* if
+//! its write replays as recorded, and its serial runs succeed and agree. [`passes`] has more terms.
 //!
 //! The *sweep* tries a fault or a *hold* (a delay) at each message and disk write of a request. A
 //! journey has far more such cases than `[requests]`, and most bugs are at a commit. So a search

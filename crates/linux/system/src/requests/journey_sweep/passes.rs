@@ -1,7 +1,6 @@
 //! Chooses the cases of a journey: the few of its *first pass*, and the many that follow.
 //!
-//! A *journey* is the recorded HTTP requests of a user's script. Take one with two *writes*, `book`
-//! and then `cancel`, and with the *read* `GET /seats`:
+//! Take a journey with two writes, `book` and then `cancel`, and with the read `GET /seats`:
 //!
 //! - The *scene* of `cancel` is the state of the system just before it, and `cancel` is that
 //!   scene's *own* write. Each case starts in a scene.
