@@ -40,17 +40,23 @@ impl Field {
     pub fn below(&self) -> String {
         format!("\n{self}")
     }
+
+    /// Formats the field without the indentation that a report gives it.
+    pub fn unindented(&self) -> String {
+        let text = &self.text;
+        match self.label {
+            None => text.clone(),
+            Some(label) if label.len() <= 8 => format!("{label:8} {text}"),
+            // A label that is too long for its column needs a gap wider than those within it.
+            Some(label) if label.contains(' ') => format!("{label}   {text}"),
+            Some(label) => format!("{label}  {text}"),
+        }
+    }
 }
 
 impl fmt::Display for Field {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = &self.text;
-        match self.label {
-            None => f.write_str(text),
-            Some(label) if label.len() <= 8 => write!(f, "  {label:8} {text}"),
-            // A label that is too long for its column needs a gap wider than those within it.
-            Some(label) if label.contains(' ') => write!(f, "  {label}   {text}"),
-            Some(label) => write!(f, "  {label}  {text}"),
-        }
+        let indentation = if self.label.is_some() { "  " } else { "" };
+        write!(f, "{indentation}{}", self.unindented())
     }
 }

@@ -68,6 +68,13 @@ pub fn machine(ip: Ipv4Addr, name: &str) -> Id {
     with_kernel(|kernel| kernel.add_machine(ip, name))
 }
 
+/// Adds the machine of a client. A container with one of its names hides it from DNS.
+pub fn client(ip: Ipv4Addr, name: &str) -> Id {
+    let id = machine(ip, name);
+    with_kernel(|kernel| kernel.machines[id.0].is_client = true);
+    id
+}
+
 /// Replaces the network's settings and the duration of a disk sync.
 pub fn set_conditions(network: Network, sync: Duration) {
     with_kernel(|kernel| {

@@ -27,6 +27,8 @@ pub(crate) struct Machine {
     pub(crate) hostname: String,
     /// Its other host names.
     pub(crate) aliases: Vec<String>,
+    /// Whether it is one of the harness's clients.
+    pub(crate) is_client: bool,
     /// The number of times that its process has ended.
     pub(crate) incarnation: u32,
     /// The number of threads that this incarnation has started.
@@ -160,6 +162,7 @@ impl Machine {
             name: name.to_owned(),
             hostname: name.to_owned(),
             aliases: Vec::new(),
+            is_client: false,
             incarnation: 0,
             threads: 0,
             powered: true,

@@ -52,6 +52,8 @@ pub struct Config {
     pub deadline: Option<Duration>,
     /// Whether the deadline is renewed, at most 15 times, while the simulation makes progress.
     pub extends_deadline: bool,
+    /// The option with which a user sets that limit, if it is not `deadline_s`.
+    pub deadline_option: Option<&'static str>,
     /// The bytes of memory above which the simulation ends likewise. The default is 8 GiB.
     pub max_memory: Option<u64>,
     /// The time at which all wall clocks start, in seconds since 1970. The default is 2026-01-01.

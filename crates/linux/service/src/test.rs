@@ -1,7 +1,10 @@
 //! The settings of one test, whether an attribute, a `tribunal.toml` or a command line gives them.
 //!
-//! Only this file matches on the [kind of workload](WorkloadKind). Other code asks for the one
-//! setting or behavior that it needs, so a new kind has to answer each question here.
+//! [`policy`] has the behaviors that depend on the [kind of workload](WorkloadKind).
+
+mod policy;
+
+pub(crate) use policy::{Recovery, Source};
 
 use history::requests::Requests;
 use std::time::Duration;
@@ -242,49 +245,29 @@ impl Test {
 
 /// The behaviors that depend on the kind of workload.
 impl Test {
-    /// Returns whether Tribunal's own driver is the test's body. No code of the user's then runs in
-    /// the case's process, and the driver says what each result has checked.
+    /// Returns whether Tribunal's own driver is the test's body, as it is for a system.
     pub(crate) fn has_driver(&self) -> bool {
-        matches!(self.workload, WorkloadKind::Programs(_) | WorkloadKind::Maelstrom)
+        self.policy().source == Source::File
     }
 
     /// Returns whether the machines start without faults, and report when they are ready.
     pub(crate) fn awaits_startup(&self) -> bool {
-        self.has_driver()
-    }
-
-    /// Returns whether a `tribunal.toml` declares the machines, so that advice names its keys.
-    pub(crate) fn has_file(&self) -> bool {
-        self.has_driver()
+        self.policy().awaits_startup
     }
 
     /// Returns whether the test has no machines.
     pub(crate) fn is_plain(&self) -> bool {
-        match &self.workload {
-            WorkloadKind::Rust(rust) => rust.body == BodyKind::Plain,
-            WorkloadKind::Command { .. } => true,
-            WorkloadKind::Programs(_) | WorkloadKind::Maelstrom => false,
-        }
+        self.policy().body == BodyKind::Plain
     }
 
-    /// Returns whether a body that ends without starting clients is a *solo* test, in which the
-    /// body itself acts as the only client.
+    /// Returns whether a body that ends without starting clients acts as the only client itself.
     pub(crate) fn may_be_solo(&self) -> bool {
-        self.is_plain() || self.rust().is_some_and(|rust| rust.body == BodyKind::Trial)
+        self.policy().body != BodyKind::TrialWithClients
     }
 
-    /// Returns whether the nodes relay the clients' messages. Neither a partition nor any other
-    /// fault of a connection can then affect a client.
+    /// Returns whether the nodes relay the clients' messages.
     pub(crate) fn relays_clients(&self) -> bool {
-        matches!(self.workload, WorkloadKind::Maelstrom)
-    }
-
-    /// Returns the name of the setting that limits a case's real time.
-    pub(crate) fn deadline_setting(&self) -> &'static str {
-        match self.workload {
-            WorkloadKind::Command { has_flags: true } => "--deadline",
-            _ => "deadline_s",
-        }
+        self.policy().relays_clients
     }
 
     /// Returns the plural by which a report counts calls.

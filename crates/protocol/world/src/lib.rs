@@ -55,7 +55,7 @@ pub mod parts {
     pub use crate::model::queue::Queue;
     pub use crate::model::routing::{CORRUPT, Header, LOST};
     pub use crate::trace::{
-        Recorder, Tag, Trace, describe_end, last_asked, queue_log, texts, told_of,
+        ChangedPath, Recorder, Tag, Trace, describe_end, last_asked, queue_log, texts, told_of,
         without_attachments,
     };
 }

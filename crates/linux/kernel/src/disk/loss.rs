@@ -1,8 +1,7 @@
 //! Types for requesting a power loss, and for reporting its effects.
 
 use super::rules::Rule;
-use std::ops::Range;
-use world::parts::Lost;
+use world::parts::{ChangedPath, Lost};
 
 /// What a power loss does to unsynced data.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -47,6 +46,8 @@ pub struct Unsynced {
     pub path: String,
     /// A description, such as `4096 bytes at 8192` or `rename to b`.
     pub what: String,
+    /// For a rename, the new path.
+    pub target: Option<String>,
     /// Whether it survived.
     pub fate: Fate,
     /// The rule that allows its loss, or `None` if it was kept.
@@ -64,7 +65,7 @@ impl Unsynced {
     }
 
     /// Describes the write and its fate, and returns the position of the path in that text.
-    pub fn describe(&self) -> (String, Range<usize>) {
+    pub fn describe(&self) -> (String, ChangedPath) {
         let Self { index, path, what, .. } = self;
         let (head, torn) = match self.fate {
             Fate::Kept => (format!("kept #{index} "), String::new()),
@@ -72,7 +73,9 @@ impl Unsynced {
             Fate::Torn { bytes, .. } => (format!("torn #{index} "), format!(", {bytes} kept")),
         };
         let rule = self.rule.map_or(String::new(), |rule| format!(" · rule {}", rule.describe().0));
-        (format!("{head}{path} · {what}{torn}{rule}"), head.len()..head.len() + path.len())
+        let range = head.len()..head.len() + path.len();
+        let changed = ChangedPath { range, target: self.target.clone() };
+        (format!("{head}{path} · {what}{torn}{rule}"), changed)
     }
 }
 

@@ -69,6 +69,11 @@ impl Change {
         (self.paths[0].clone(), what)
     }
 
+    /// Returns the new path, if it is a rename.
+    pub(crate) fn target(&self) -> Option<String> {
+        (self.edits.len() != 1).then(|| self.paths[1].clone())
+    }
+
     /// Returns the rule that allows its loss, unless a later change survives.
     pub(super) fn rule(&self) -> Rule {
         match self.unsynced_on[..] {

@@ -242,6 +242,7 @@ impl Writeback<'_> {
                     change: None,
                     path: self.snapshot.inodes[inode].path.clone(),
                     what: format!("the page at {}", page * PAGE),
+                    target: None,
                     fate: Fate::Lost,
                     rule: Some(rule),
                     rest: None,
@@ -285,7 +286,9 @@ impl Writeback<'_> {
             Fate::Lost => Some(rule),
             Fate::Torn { .. } => Some(Rule::TornWrite),
         };
-        Unsynced { index, change: Some(unit.mark.0), path, what, fate, rule, rest, is_syncing }
+        let target = if unit.file.is_none() { names.pending[unit.index].1.target() } else { None };
+        let change = Some(unit.mark.0);
+        Unsynced { index, change, path, what, target, fate, rule, rest, is_syncing }
     }
 }
 

@@ -69,21 +69,21 @@ pub(super) enum Reason {
 
 impl Reason {
     /// Returns the remedy to show to the user, if there is one.
-    fn hint(&self) -> Option<&'static str> {
-        match self {
-            Self::Unsupported(_) => Some(
-                "avoid that call, or run this code with `machine.run`, because programs have more",
+    fn hint(&self, deadline_option: &str) -> Option<String> {
+        Some(match self {
+            Self::Unsupported(_) => {
+                "avoid that call, or run this code with `machine.run`, because programs have more"
+                    .to_owned()
+            }
+            Self::Failure(_) => "if the host is short of memory or processes, lower --jobs. \
+                Otherwise report this with its seed"
+                .to_owned(),
+            Self::Stuck => format!(
+                "find the loop or the call in that stack. Yield in a loop, or raise \
+                 `{deadline_option}` for a long computation"
             ),
-            Self::Failure(_) => Some(
-                "if the host is short of memory or processes, lower --jobs. Otherwise report this \
-                 with its seed",
-            ),
-            Self::Stuck => Some(
-                "find the loop or the call in that stack. Yield in a loop, or raise `deadline_s` \
-                 for a long computation",
-            ),
-            Self::Refused(_) | Self::Program(_) | Self::Deadlock | Self::TooSlow => None,
-        }
+            Self::Refused(_) | Self::Program(_) | Self::Deadlock | Self::TooSlow => return None,
+        })
     }
 }
 
@@ -147,11 +147,12 @@ pub fn simulate_with_snapshots<T: Send>(
     let thread = unsafe { spawn(&mut main) }?;
 
     let mut deadline = config.deadline;
+    let deadline_option = config.deadline_option.unwrap_or("deadline_s");
     let mut is_out_of_memory = false;
     let max_memory = config.max_memory.unwrap_or(MAX_MEMORY);
     let end =
         watch(&mut deadline, config.extends_deadline, max_memory, &mut is_out_of_memory, on_offer)
-            .map_err(|reason| describe(reason, deadline))
+            .map_err(|reason| describe(reason, deadline, deadline_option))
             // SAFETY: the thread is joinable, and nothing else joins it.
             .and_then(|()| unsafe { join(thread, deadline) });
 
@@ -392,14 +393,15 @@ fn watch(
 }
 
 /// Explains a halt, with the stacks of the threads involved. Stops a stuck thread for good.
-fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
+fn describe(reason: Reason, deadline: Option<Duration>, deadline_option: &str) -> Halt {
     let running = RUNNING.load(Ordering::Relaxed);
     let deadline = deadline.unwrap_or_default();
     let threads = match reason {
         Reason::Unsupported(_) | Reason::Failure(_) => Threads::Running,
         _ => Threads::All,
     };
-    let hint = reason.hint().map(|hint| format!("\n  hint     {hint}")).unwrap_or_default();
+    let hint = reason.hint(deadline_option);
+    let hint = hint.map(|hint| format!("\n  hint     {hint}")).unwrap_or_default();
     let summary = match reason {
         Reason::Unsupported(what) => format!("not simulated: {what}"),
         Reason::Failure(what) => what,
@@ -408,7 +410,7 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
         Reason::Deadlock => "deadlock: every thread waits, and no timer is set".to_owned(),
         Reason::TooSlow => format!(
             "the case has not ended within {deadline:?} of real time, though its threads still \
-             make system calls: it is busy, or needs a longer `deadline_s`"
+             make system calls: it is busy, or needs a longer `{deadline_option}`"
         ),
         Reason::Stuck => {
             // Check before freezing the thread, because a frozen thread is always asleep.

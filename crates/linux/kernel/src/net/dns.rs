@@ -51,7 +51,7 @@ impl Kernel {
         let all = (0..self.machines.len()).map(Id);
         let mut named: Vec<_> = all.filter(|id| self.machines[id.0].has_name(name)).collect();
         let is_container = |id: &Id| self.machines[id.0].pids.entrypoint().is_some();
-        let is_client = |id: &Id| self.machines[id.0].name.starts_with("client-");
+        let is_client = |id: &Id| self.machines[id.0].is_client;
         if named.iter().any(is_container) {
             named.retain(|id| is_container(id) || *id != Id::TEST && !is_client(id));
         }

@@ -26,7 +26,7 @@ use crate::job::{Job, REPORT_TIME};
 use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Shown};
 use crate::scenario::races::Plan;
 use crate::scenario::{self, FirstRun};
-use crate::test::Test;
+use crate::test::{Recovery, Source, Test};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::subject::{Error, SavedCase};
@@ -149,7 +149,7 @@ fn fork_servers(
     let is_passed =
         |name: &str| test.environment.variables.iter().any(|(passed, _)| passed == name);
     let mut proxies = PROXY_VARIABLES.to_vec();
-    proxies.retain(|name| !test.has_driver() && !is_passed(name));
+    proxies.retain(|name| test.policy().hosts_closures && !is_passed(name));
 
     Ok(move |stderr: OpenStream| {
         let program = program.clone();
@@ -180,13 +180,14 @@ fn fork_servers(
 
 /// Returns the name and the fingerprint of the file that defines a test.
 fn source_of(test: &Test) -> Option<(String, u64)> {
-    let name = &test.name;
-    let mut digest = Digest::default();
-    if test.has_file() {
-        digest.write(&std::fs::read(name).ok()?);
-        return Some((name.clone(), digest.value()));
+    match test.policy().source {
+        Source::Code => Some(("the test's binary".to_owned(), build_id()?)),
+        Source::File => {
+            let mut digest = Digest::default();
+            digest.write(&std::fs::read(&test.name).ok()?);
+            Some((test.name.clone(), digest.value()))
+        }
     }
-    Some(("the test's binary".to_owned(), build_id()?))
 }
 
 /// Returns a fingerprint of this program.
@@ -283,7 +284,7 @@ fn run_here(
     job.attempt.has_late_clients = late_clients::are_needed(&job)?;
 
     // This process cannot repeat the run with more time, so the final checks get all of it now.
-    if !test.has_driver() {
+    if test.policy().recovery == Recovery::FinalChecks {
         job.attempt.patience = Patience::Waits;
     }
 

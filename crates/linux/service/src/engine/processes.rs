@@ -26,7 +26,7 @@ use crate::execution::masked;
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots, exact};
 use crate::scenario::{ServiceCase, scenes, starts, sweep};
-use crate::test::Test;
+use crate::test::{Recovery, Test};
 use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
@@ -488,12 +488,14 @@ impl Processes {
 
     /// Returns the final result of a request, after any further runs that its verdict needs.
     pub(super) fn run(&self, request: Request) -> Ran {
-        let mut ran = match self.judge.as_deref() {
-            Some(judge) => self.run_judged(judge, &request),
-            None if self.test.has_driver() => {
+        let mut ran = match (self.judge.as_deref(), self.test.policy().recovery) {
+            (Some(judge), _) => self.run_judged(judge, &request),
+            (None, Recovery::FinalChecks) => {
+                self.check_liveness(&request, self.run_once(request.clone()))
+            }
+            (None, Recovery::Phase | Recovery::FinalExits) => {
                 self.check_recovery(&request, self.run_once(request.clone()))
             }
-            None => self.check_liveness(&request, self.run_once(request.clone())),
         };
 
         ran = self.check_replacement(&request, ran);

@@ -13,6 +13,7 @@ use crate::narration::Annotations;
 use crate::protocol::{Attempt, Course, Detail, Disk, Ran, Request};
 use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, anchors};
+use crate::test::Source;
 use checkers::Verdict;
 use explorer::Outcome;
 use explorer::simulator::{Brief, Checking, Purpose, RunResult, Scheduled, Snapshots};
@@ -49,14 +50,9 @@ impl From<Ran> for RunResult {
 }
 
 impl Processes {
-    /// Returns how far a search may rely on snapshots. The closures of a Rust test may depend on
-    /// heap addresses, which a snapshot changes.
+    /// Returns how far a search may rely on snapshots.
     pub(crate) fn snapshots(&self) -> Snapshots {
-        match self.shares_starts {
-            true if self.test.has_driver() => Snapshots::Trusted,
-            true => Snapshots::Confirmed,
-            false => Snapshots::None,
-        }
+        if self.shares_starts { self.test.policy().snapshots } else { Snapshots::None }
     }
 
     /// Runs a case without recording it.
@@ -220,7 +216,7 @@ impl Processes {
     /// Returns the file that counts the passed neighbors of a saved case. Only systems have one.
     pub(crate) fn neighbors_file(&self, key: &str) -> Option<PathBuf> {
         let name = format!("{:016x}", node::mix(build_id()?, hash_bytes(key.as_bytes())));
-        self.test.has_file().then(|| Path::new(NEIGHBORS).join(name))
+        (self.test.policy().source == Source::File).then(|| Path::new(NEIGHBORS).join(name))
     }
 
     /// Returns the run that a report shows. A command that shows one case reuses its only run.

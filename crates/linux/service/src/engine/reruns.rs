@@ -19,6 +19,7 @@ use crate::kinds::ALL_KINDS;
 use crate::protocol::{Attempt, Patience, Ran, Request};
 use crate::scenario::ServiceCase;
 use crate::scenario::config::Config;
+use crate::test::Recovery;
 use checkers::Verdict;
 use explorer::search::Rank;
 use world::{FaultKind, Faults};
@@ -70,7 +71,7 @@ impl Processes {
         let effective = effective_faults(&first);
         let exempt = self.exempt_faults().only(effective).without(request.attempt.omitted);
         let has_only_exempt_faults = !effective.is_empty() && exempt == effective;
-        let has_no_phase = !self.test.has_client_programs();
+        let has_no_phase = self.test.policy().recovery != Recovery::Phase;
         if self.is_recovery_off() || has_only_exempt_faults || has_no_phase {
             // The system need not recover. Final exits and `available_during` are still judged.
             first.observed.rounds.clear();

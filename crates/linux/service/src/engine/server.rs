@@ -7,7 +7,7 @@ use crate::execution;
 use crate::job::Server;
 use crate::protocol::{Opening, Prepared, Reply, Request};
 use crate::recording;
-use crate::test::{Preparation, Test};
+use crate::test::{Preparation, Test, WorkloadKind};
 use crate::trial::{Body, Trial};
 use process_pool::Exit;
 use process_pool::child::on_hangup;
@@ -48,7 +48,7 @@ pub fn answer(test: &Test, body: Body<'_>) -> io::Result<()> {
         }
         Some((Opening::Prepare { images, deadline, strace, values }, _)) => {
             execution::import_images(images).map_err(io::Error::other)?;
-            let only_prepares = test.has_client_programs();
+            let only_prepares = matches!(test.workload, WorkloadKind::Programs(_));
             let preparation =
                 Preparation { only_prepares, prepared_values: values, resumes_at: None };
             let test = Test { preparation, ..test.clone() };

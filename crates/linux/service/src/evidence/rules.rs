@@ -17,7 +17,7 @@
 
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::kinds::DESTRUCTIVE;
-use crate::test::{Test, Varied};
+use crate::test::{Source, Test, Varied};
 use explorer::Report;
 use explorer::trace::plural;
 use std::cmp::Reverse;
@@ -155,7 +155,7 @@ impl Searched<'_> {
     /// Returns `None` if at most one case has a verdict.
     pub(crate) fn undelivered(&self) -> Option<String> {
         let has_several_verdicts = self.report.cases > self.report.unknown + 1;
-        if !self.test.has_client_programs() || !has_several_verdicts {
+        if self.test.programs().is_none() || !has_several_verdicts {
             return None;
         }
 
@@ -319,9 +319,11 @@ impl Searched<'_> {
             return format!("Most often {HARD_HISTORY}");
         }
 
-        let advice = match self.test.has_file() {
-            true => "Read the state in `final`, and check that machines and clients recover",
-            false => {
+        let advice = match self.test.policy().source {
+            Source::File => {
+                "Read the state in `final`, and check that machines and clients recover"
+            }
+            Source::Code => {
                 "Read the state after `heal`. If a node is slow to start, set `startup_time`. \
                  Check that clients reconnect, and that a restarted node does not wait for a \
                  stale lock file"
@@ -339,7 +341,8 @@ impl Searched<'_> {
     /// above half, such as 56 of 100. A script injects the same faults in each case, so with one,
     /// even a short search is enough if all its cases agree.
     pub(super) fn is_most(&self, cases: u64, all: u64) -> bool {
-        let is_scripted = self.test.has_driver() && self.totals.has(&Fact::ScriptedFault);
+        let is_scripted =
+            self.test.policy().has_fixed_script && self.totals.has(&Fact::ScriptedFault);
         // For `all` tosses of a fair coin, the standard deviation is half the root of `all`.
         let is_clear_majority = all >= MIN_CASES && 2 * cases > all + all.isqrt();
         (is_scripted && cases == self.report.cases) || is_clear_majority
@@ -350,9 +353,9 @@ impl Searched<'_> {
         let Self { report, totals, test, .. } = self;
         let tally = |kind: FaultKind| report.faults.get(kind.name()).copied().unwrap_or_default();
         let mut reasons = Vec::new();
-        let advice = match test.has_file() {
-            true => "make the clients run longer",
-            false => "call `serve` before `clients`, set a longer `fault_period`",
+        let advice = match test.policy().source {
+            Source::File => "make the clients run longer",
+            Source::Code => "call `serve` before `clients`, set a longer `fault_period`",
         };
 
         for (kind, enough) in MUST_HIT {
@@ -461,8 +464,7 @@ impl Searched<'_> {
     /// Returns a reason for each mark or assertion that some case had to reach, and none has.
     fn missed_marks(&self) -> Vec<String> {
         let mut reasons = Vec::new();
-        // A Rust test's executable also declares the assertions that are meant for its other tests.
-        for id in self.unreached_assertions().filter(|_| self.test.has_driver()) {
+        for id in self.unreached_assertions().filter(|_| self.test.policy().requires_assertions) {
             reasons.push(format!(
                 "the assertion {id:?} was never reached, or never true: run more `seeds`, or add \
                  the faults or operations that lead to it"

@@ -8,8 +8,8 @@
 //! Simulating idle servers costs CPU time. So a case first waits for at most 10 s. Only if a check
 //! fails is the case rerun *patiently*, with all the time that a server may take.
 //!
-//! A *control* is a run of the same case without faults, which shows what a server does anyway. The
-//! *heal* ends all faults. A check that fails gives a *suspicion*, which is not a verdict yet.
+//! A *control* is a run of the same case without faults, which shows what a server does anyway. A
+//! check that fails gives a *suspicion*, which is not a verdict yet.
 
 mod kinds;
 
@@ -27,6 +27,7 @@ use crate::evidence::recovery::LIMIT;
 use crate::kinds::ALL_KINDS;
 use crate::protocol::Patience;
 use crate::scenario::timing::FINISH_TIMEOUT;
+use crate::test::Recovery;
 use crate::workload::{Failure, Request, Workload};
 use checkers::{Anomaly, Verdict};
 use explorer::Data;
@@ -221,7 +222,7 @@ impl SharedRun {
 fn has_final_checks(State { input, clients, findings, .. }: &State) -> bool {
     !input.calls().is_empty()
         && clients.workload.is_some()
-        && !input.test.has_driver()
+        && input.test.policy().recovery == Recovery::FinalChecks
         && !findings.has_verdict()
         && !panics::has_failed()
         && !findings.is_in_overtime()

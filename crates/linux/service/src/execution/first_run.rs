@@ -43,7 +43,7 @@ pub(crate) fn declare(
 
     let mut service = declared.map_err(|mut why| {
         if let Some(state) = run.get().and_then(SharedRun::try_state)
-            && state.input.test.has_driver()
+            && state.input.test.awaits_startup()
         {
             why += &explain_start(&state, name);
         }
@@ -135,7 +135,8 @@ fn conclude(state: &mut State, verdict: &mut Verdict) {
         state.clients.solo.ended_at.get_or_insert(kernel::now());
     }
     // A body that waits for a node's static never starts its clients.
-    if state.findings.verdict().is_some_and(Verdict::is_violated) && !state.input.test.has_driver()
+    if state.findings.verdict().is_some_and(Verdict::is_violated)
+        && state.input.test.policy().hosts_closures
     {
         *verdict = state.findings.take_verdict().unwrap_or(Verdict::Holds);
     }

@@ -34,6 +34,7 @@ use crate::evidence::{Evidence, Fact, Variation};
 use crate::job::{Job, Server};
 use crate::protocol::{Detail, Patience, Ran, Shown};
 use crate::scenario::{variations, vary};
+use crate::test::Source;
 use checkers::metering::{self, Usage};
 use checkers::{Anomaly, Verdict};
 use config::configure;
@@ -97,7 +98,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
             ended.insert(simulate(body, &order, &shown, has_sources));
 
         // If the service's destructors halt the simulation, the outcome stands.
-        if has_sources && !shared.test().has_driver() {
+        if has_sources && shared.test().policy().hosts_closures {
             shared.explain(&mut outcome.verdict, &package);
         }
     };
@@ -262,7 +263,9 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
             anomaly.message +=
                 &checkers::field!("note", "the first panic was earlier: {panic}").below();
         }
-        if faults.plan.effects().has(FaultKind::FailedSync) && !input.test.has_driver() {
+        if faults.plan.effects().has(FaultKind::FailedSync)
+            && input.test.policy().source == Source::Code
+        {
             anomaly.message += &checkers::field!("note", "{FAILED_SYNC_NOTE}").below();
         }
         if let Some(case) = input.case() {

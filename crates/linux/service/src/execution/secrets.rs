@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{LazyLock, OnceLock};
 use wire::opaque;
-use world::parts::Tag;
+use world::parts::{ChangedPath, Tag};
 use world::{EventKind, TraceEvent};
 
 /// The length of the shortest value, and of the shortest piece of one, that is masked.
@@ -442,7 +442,9 @@ impl Secrets {
         let original = event.text.clone();
         self.mask(&mut event.text);
         event.site.iter_mut().for_each(|site| self.mask(site));
-        if let Some(Tag::File(text) | Tag::History { flags: text }) = &mut event.tag {
+        if let Some(Tag::File(text) | Tag::History { flags: text } | Tag::Late(text)) =
+            &mut event.tag
+        {
             self.mask(text);
         }
 
@@ -459,8 +461,10 @@ impl Secrets {
         }
 
         // These tags have offsets into the text, which are no longer valid.
-        if let Some(Tag::Unsynced { path, .. } | Tag::Reread { path }) = &mut event.tag {
-            *path = 0..0;
+        match &mut event.tag {
+            Some(Tag::Unsynced { path, .. }) => *path = ChangedPath::default(),
+            Some(Tag::Reread { path }) => *path = 0..0,
+            _ => {}
         }
     }
 }

@@ -190,6 +190,7 @@ fn place_one<'a>(
         about,
         rank: Rank::Caused,
         verb: None,
+        receivers: Vec::new(),
     };
     Some(Placed { exchange, line, server, is_busy: transfer.is_busy, is_idle: false })
 }

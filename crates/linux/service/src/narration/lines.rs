@@ -160,7 +160,7 @@ impl<'a> ServiceLines<'a> {
         let is_in_call = matches!(event.origin, Some(Origin::Call(_)));
         let most = if is_in_call { MAX_SAME_IN_CALL } else { MAX_SAME_IN_BACKGROUND };
         let rank = if *count <= most { Rank::Written } else { Rank::Repeat };
-        self.narrator.add(event, rank, format!("{text} ─▶ {}", self.narrator.peer(event)));
+        self.narrator.add_message(event, rank, text);
     }
 
     /// Describes an injected fault. The case stores only the planned fault, so this prefers the

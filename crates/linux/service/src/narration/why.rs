@@ -99,11 +99,9 @@ fn describe_action(run: &FailingRun<'_>, event: &TraceEvent) -> Option<String> {
         _ => return None,
     };
 
-    let (data, at) = match &event.site {
-        Some(line) => (event.text.replace(&format!(" · {line}"), ""), format!(" at {line}")),
-        None => (event.text.clone(), String::new()),
-    };
-    Some(format!("{verb}{}{}{at}", clip(&data, ACTION_WIDTH), receiver(run, event)))
+    let data = clip(event.text_without_site(), ACTION_WIDTH);
+    let at = event.site.as_ref().map(|line| format!(" at {line}")).unwrap_or_default();
+    Some(format!("{verb}{data}{}{at}", receiver(run, event)))
 }
 
 /// Returns " to" and the receiver of an event's message, or nothing if it has none.

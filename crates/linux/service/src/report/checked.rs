@@ -5,6 +5,7 @@
 
 use crate::evidence::rules::{HARD_HISTORY, Searched};
 use crate::evidence::{Check, Count, Fact, Hit};
+use crate::test::Source;
 use explorer::trace::plural;
 use explorer::verbosity::details;
 use explorer::{Field, field};
@@ -23,7 +24,7 @@ impl Searched<'_> {
     /// Returns report lines that say what the cases have checked, and what they have not.
     pub(crate) fn checked(&self) -> Vec<Field> {
         let mut lines = Vec::from_iter(self.checks_line());
-        lines.extend(details(self.serial_results()));
+        lines.extend(details(self.serial_results()).map(|line| Field::plain(format!("  {line}"))));
         lines.extend(self.mask_lines());
         lines.extend(details(self.late_line()));
         lines.extend(self.failover_line());
@@ -78,7 +79,8 @@ impl Searched<'_> {
     /// Formats when the faults of a system have begun and ended, at the latest.
     pub(super) fn fault_period_line(&self) -> Option<Field> {
         let Self { totals, test, .. } = self;
-        if totals.last_fault == 0 || totals.faults_end == 0 || !test.has_file() {
+        if totals.last_fault == 0 || totals.faults_end == 0 || test.policy().source != Source::File
+        {
             return None;
         }
 

@@ -57,7 +57,7 @@ impl Searched<'_> {
                 groups.join(" or ")
             ));
         }
-        let has_none = self.failovers().cases == 0 && !self.test.has_driver();
+        let has_none = self.failovers().cases == 0 && !self.test.policy().clients_pick_servers;
         has_none.then(|| "failovers: no case had one".to_owned())
     }
 

@@ -28,9 +28,11 @@ impl Searched<'_> {
         });
         let assumed = totals.facts.keys().filter_map(Fact::assumption);
         let Failovers { cases, longest_ms } = self.failovers();
+        let mut serial = Vec::from_iter(self.serial_results().map(str::to_owned));
+        serial.extend(self.mask_lines().iter().map(Field::unindented));
 
         json!({
-            "limits": unindented(&self.all_limits()),
+            "limits": self.all_limits(),
             "failovers": { "cases": cases, "longest_ms": longest_ms },
             "members": self.members_json(),
             "digests": self.compared_digests(),
@@ -44,24 +46,18 @@ impl Searched<'_> {
             "unchecked_faults": Value::from_iter(faults),
             "operations": Value::from_iter(operations),
             "assumed": Value::from_iter(assumed),
-            "serial": unindented(&[self.serial_results(), self.mask_lines()].concat()),
+            "serial": serial,
             "ignored": self.report.known.iter().map(|finding| finding.count).sum::<u64>(),
         })
     }
 
     /// Returns the lines about the search's limits.
-    fn all_limits(&self) -> Vec<Field> {
+    fn all_limits(&self) -> Vec<String> {
         let mut lines = Vec::from_iter(self.late_line());
         lines.extend(self.fault_period_line());
         lines.extend(self.missed_lines());
         lines.extend(self.unlisted_kinds_line());
         lines.extend(self.general_limits().into_iter().map(Field::plain));
-        lines
+        lines.iter().map(Field::unindented).collect()
     }
-}
-
-/// Formats lines without the indentation that all lines of a report have.
-fn unindented(lines: &[Field]) -> Vec<String> {
-    let unindent = |line: String| line.strip_prefix("  ").unwrap_or(&line).to_owned();
-    lines.iter().map(Field::to_string).map(unindent).collect()
 }

@@ -31,7 +31,7 @@ pub(crate) fn note(failure: &Counterexample, test: &Test) -> Option<&'static str
              setup, so remove it if they keep that data only in memory",
         );
     }
-    if test.has_client_programs() && calls == 1 && faults == 0 && calls_before > 1 {
+    if test.programs().is_some() && calls == 1 && faults == 0 && calls_before > 1 {
         return Some(
             "one operation fails without faults. If your check assumes more \
              operations, see the original failure with --no-shrink",

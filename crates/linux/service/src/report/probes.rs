@@ -80,7 +80,7 @@ impl Searched<'_> {
     /// Suggests invariants to a passing Rust test whose in-process replicas state none.
     pub(crate) fn invariant_hint(&self) -> Option<Field> {
         let has_replicas = self.totals.facts.keys().any(|fact| matches!(fact, Fact::Replicates(_)));
-        let is_own_code = !self.test.has_driver() && self.totals.has(&Fact::Closure);
+        let is_own_code = self.test.policy().hosts_closures && self.totals.has(&Fact::Closure);
         let has_passed = self.report.cases > 1 && self.report.verdict().holds();
 
         let hint = "replicas can diverge unseen: call `probe::agree` for each term's leader and \

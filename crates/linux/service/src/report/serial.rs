@@ -1,8 +1,7 @@
 //! The lines of a report about the serial runs of `[requests]`.
 //!
-//! A *serial run* makes the requests one at a time, without faults, and cases are compared with it.
-//! A *mask* leaves a value out of that comparison, such as a timestamp. It could hide a bug, so a
-//! pass always lists the masks, and the results only on request.
+//! A *mask* leaves a value out of the comparison with a serial run, such as a timestamp. It could
+//! hide a bug, so a pass always lists the masks, and the results only on request.
 
 use crate::evidence::rules::Searched;
 use crate::evidence::{Count, Fact};
@@ -11,14 +10,12 @@ use explorer::{Field, field};
 
 impl Searched<'_> {
     /// Returns the lines with the results of the serial runs.
-    pub(super) fn serial_results(&self) -> Vec<Field> {
-        let mut lines = Vec::new();
-        for fact in self.totals.facts.keys() {
-            if let Fact::Serial(text) = fact {
-                lines.extend(text.lines().map(|line| Field::plain(format!("  {line}"))));
-            }
-        }
-        lines
+    pub(super) fn serial_results(&self) -> impl Iterator<Item = &str> {
+        let texts = self.totals.facts.keys().filter_map(|fact| match fact {
+            Fact::Serial(text) => Some(text),
+            _ => None,
+        });
+        texts.flat_map(|text| text.lines())
     }
 
     /// Returns a line for each mask of the first serial runs, and one for those of further runs.

@@ -35,7 +35,7 @@ impl Searched<'_> {
                 missed.push(format!("{call}: it fails with ENOSYS, as on an older kernel"));
             }
         }
-        if !self.test.has_driver() {
+        if !self.test.policy().requires_assertions {
             missed
                 .extend(self.unreached_assertions().map(|id| {
                     format!("the assertion {id:?}: it was never reached, or never true")

@@ -87,9 +87,9 @@ impl Simulator for Trials<'_> {
         let RunData { annotations, .. } = run.data.downcast_ref()?;
         let names = self.space().machine_names(case);
         let servers = case.nodes.len();
-        // A driver's final command has the first column after the clients'.
         let body = servers + usize::from(case.clients.count);
-        let final_client = (self.service.test.has_driver() && body < names.len()).then_some(body);
+        let style = self.service.test.policy().trace;
+        let final_client = (style.has_final_client && body < names.len()).then_some(body);
 
         let machines = narration::Machines { names: &names, servers, final_client };
         Some(narration::trace(&run.record, annotations, &case.faults, machines))

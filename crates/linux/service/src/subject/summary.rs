@@ -83,7 +83,7 @@ impl Trials<'_> {
         gaps.extend(searched.unanswerable_links(service.faults));
 
         // A program's own code takes most of its time, so optimizing the harness would not help.
-        let runs_closures = !service.runs_programs && !service.test.has_driver();
+        let runs_closures = !service.runs_programs && service.test.policy().hosts_closures;
         let build_advice =
             if runs_closures { advice::on_build(IS_OPTIMIZED, report.elapsed) } else { None };
 

@@ -136,7 +136,7 @@ pub(crate) struct Write {
     /// Its fate, file, place and rule.
     pub(crate) text: String,
     /// The position of the file in `text`.
-    pub(crate) path: std::ops::Range<usize>,
+    pub(crate) path: world::parts::ChangedPath,
     /// The rules that allow its loss: the name of each, and an explanation with its evidence. Empty
     /// if it was kept.
     pub(crate) rules: Vec<(String, String)>,

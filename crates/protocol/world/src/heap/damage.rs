@@ -21,7 +21,7 @@ impl<N: Node> World<N> {
         if !records.is_empty()
             && let Some(event) = self.env.event(EventKind::Fault, node, fault)
         {
-            event.text = format!("gone from the log: {}", texts(records).join(", "));
+            event.set_quote("gone from the log", &texts(records).join(", "));
             event.tag = Some(Tag::LostRecords(records.len().try_into().unwrap_or(u16::MAX)));
         }
     }
@@ -44,7 +44,8 @@ impl<N: Node> World<N> {
         let text = effect.carried().map_or_else(|| "a snapshot".to_owned(), debug);
         let fault = self.machine(node).host.boot;
         if let Some(event) = self.env.event(EventKind::Fault, node, fault) {
-            (event.text, event.peer) = (format!("never {what}: {text}"), peer);
+            event.set_quote(&format!("never {what}"), &text);
+            event.peer = peer;
             event.tag = Some(Tag::Prevented);
         }
     }
@@ -58,7 +59,7 @@ impl<N: Node> World<N> {
                 Waiting::Input(Input::Timer(timer), _) => debug(timer),
                 Waiting::Timer(_) => "a timer".to_owned(),
             };
-            event.text = format!("never handled: {text}");
+            event.set_quote("never handled", &text);
             event.tag = Some(Tag::Prevented);
         }
     }
@@ -79,7 +80,7 @@ impl<N: Node> World<N> {
         };
         if let Some(event) = self.env.event(EventKind::Receive, header.to, header.origin) {
             (event.peer, event.nth) = (Some(header.from), header.nth);
-            event.text = format!("{fate}: {answer:?}");
+            event.set_quote(&fate, &format!("{answer:?}"));
         }
     }
 }

@@ -13,7 +13,6 @@ use super::network::{Drawn, Fate, Late};
 use super::origin::OriginId;
 use crate::fault::set::fault_word;
 use crate::fault::{Address, FaultKind, Faults};
-use crate::trace::Tag;
 use crate::trace::{EventKind, TraceEvent};
 use node::NodeId;
 
@@ -202,8 +201,7 @@ impl Environment {
         self.links.break_off(from, to, epoch);
         self.note(EventKind::Drop, to, origin, &(from, reason), |event| {
             (event.peer, event.nth) = (Some(from), nth);
-            event.text = format!("{}: {}", fault_word(reason), text());
-            event.tag = Some(Tag::Dropped(fault_word(reason).to_owned()));
+            event.set_quote(fault_word(reason), &text());
         });
     }
 
@@ -223,7 +221,6 @@ pub const CORRUPT: &str = "corrupt";
 impl TraceEvent {
     /// Returns the reason and the payload that [`Environment::drop_message`] has stored.
     pub fn dropped(&self) -> Option<(&str, &str)> {
-        let Some(Tag::Dropped(reason)) = &self.tag else { return None };
-        Some((reason, self.text.get(reason.len() + ": ".len()..)?))
+        self.quote().filter(|_| self.what == EventKind::Drop)
     }
 }

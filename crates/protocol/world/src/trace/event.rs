@@ -10,6 +10,9 @@ use std::fmt;
 use std::hash::{Hash, Hasher as _};
 use std::panic::Location;
 
+const BEFORE_QUOTE: &str = ": ";
+const BEFORE_SITE: &str = " · ";
+
 /// The kind of a trace event.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum EventKind {
@@ -92,6 +95,9 @@ pub struct TraceEvent {
     /// The source line of a service's system call, which also ends `text`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<String>,
+    /// The length of the words before a [quote](Self::quote), if `text` has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preface: Option<usize>,
     /// What the event means beyond its kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tag: Option<Tag>,
@@ -112,14 +118,33 @@ impl TraceEvent {
             digest: 0,
             source: None,
             site: None,
+            preface: None,
             tag: None,
         }
     }
 
     /// Sets [`Self::site`], and appends it to the text.
     pub fn set_site(&mut self, line: &str) {
-        self.text += &format!(" · {line}");
+        self.text.extend([BEFORE_SITE, line]);
         self.site = Some(line.to_owned());
+    }
+
+    /// Returns the text without the [site](Self::site).
+    pub fn text_without_site(&self) -> &str {
+        let rest = self.site.as_deref().and_then(|line| self.text.strip_suffix(line));
+        rest.and_then(|rest| rest.strip_suffix(BEFORE_SITE)).unwrap_or(&self.text)
+    }
+
+    /// Sets the text to what has happened, and the message or record that it has happened to.
+    pub fn set_quote(&mut self, preface: &str, quote: &str) {
+        self.text = [preface, BEFORE_QUOTE, quote].concat();
+        self.preface = Some(preface.len());
+    }
+
+    /// Returns the two texts that [`Self::set_quote`] has joined.
+    pub fn quote(&self) -> Option<(&str, &str)> {
+        let (preface, rest) = self.text.split_at_checked(self.preface?)?;
+        Some((preface, rest.strip_prefix(BEFORE_QUOTE)?))
     }
 }
 

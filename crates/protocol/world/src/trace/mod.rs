@@ -15,6 +15,6 @@ pub use log::queue_log;
 pub(crate) use log::take_logs;
 pub use outline::{Acted, Handled, Observed, Outline, Sent};
 pub use recorder::{Recorder, last_asked};
-pub use tag::{Tag, without_attachments};
+pub use tag::{ChangedPath, Tag, without_attachments};
 pub(crate) use text::debug;
 pub use text::{describe_end, texts, told_of};

@@ -4,7 +4,7 @@ use super::event::{EventKind, TraceEvent};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// The meaning of a write, or of a `Boot`, `Timer`, `Invoke`, `Mark`, `Drop` or `Fault` event.
+/// The meaning of a write or a send, or of a `Boot`, `Timer`, `Invoke`, `Mark` or `Fault` event.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Tag {
     /// A line that the code under test has logged.
@@ -21,12 +21,12 @@ pub enum Tag {
     Unsynced {
         /// Whether all of it survived.
         kept: bool,
-        /// The position of the file's path in the event's text.
-        path: Range<usize>,
+        /// Its file.
+        path: ChangedPath,
     },
     /// The first access to a file after a power loss has damaged it.
     Reread {
-        /// The position of the file's path in the event's text, as for `Unsynced`.
+        /// The position of the file's path in the event's text.
         path: Range<usize>,
     },
     /// The invocation of an operation that the verdict cites.
@@ -49,10 +49,19 @@ pub enum Tag {
     Claim,
     /// An attachment like `History`: the text that the test has written to the file with this path.
     File(String),
-    /// The reason why a message was dropped. The event's text starts with it, and a colon.
-    Dropped(String),
+    /// A message that is read late, or never. The event's text notes that after these contents.
+    Late(String),
     /// A write that stands for a whole transaction of an embedded database.
     Transaction,
+}
+
+/// The file of an unsynced write.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct ChangedPath {
+    /// The position of the path in the event's text.
+    pub range: Range<usize>,
+    /// For a rename, the new path.
+    pub target: Option<String>,
 }
 
 /// Returns a run's events, without the attachments that follow them.

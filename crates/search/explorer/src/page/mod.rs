@@ -20,7 +20,7 @@ use cut::Cut;
 use html_report::write;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use world::parts::{Tag, without_attachments};
+use world::parts::{ChangedPath, Tag, without_attachments};
 use world::{EventKind, TraceEvent};
 
 /// A run to show as a page.
@@ -168,7 +168,7 @@ fn damage(event: &TraceEvent) -> Option<Value> {
     match event.tag.as_ref()? {
         Tag::Prevented => Some(json!({ "prevented": true })),
         Tag::LostRecords(count) => Some(json!({ "lostRecords": count })),
-        Tag::Unsynced { kept, path } => {
+        Tag::Unsynced { kept, path: ChangedPath { range: path, .. } } => {
             let file = event.text.get(path.clone())?;
             let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
             Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))

@@ -22,9 +22,7 @@
 //! - `trace`: a run's trace, and the search's statistics
 //! - `inspection`: stopping a case for `tribunal exec`
 //!
-//! A *case* is one generated set of calls and faults, and a *run* executes it. The *first run* has
-//! no case: it measures the test, so that cases can be generated. The *heal* ends all faults. A
-//! *trace* is the account of a run that the user reads.
+//! The *first run* has no case: it measures the test, so that cases can be generated.
 //!
 //! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
 //! script and the final command.
@@ -84,7 +82,7 @@ pub use trace::TraceHandle;
 use crate::execution::state::SharedRun;
 use crate::scenario::programs::OPERATION;
 use crate::sequence::sequence;
-use crate::test::Test;
+use crate::test::{Test, WorkloadKind};
 use crate::workload::Workload;
 use checkers::Verdict;
 use kernel::control;
@@ -136,7 +134,7 @@ impl Driver {
     /// Takes control of a run, and creates the files below `/dev` through which programs report.
     pub(crate) fn of(shared: &SharedRun, files: &[&'static str]) -> Self {
         files.iter().copied().for_each(control::add_report_file);
-        if shared.test().has_client_programs() {
+        if let WorkloadKind::Programs(_) = shared.test().workload {
             shared.declare_script(workload());
 
             // Everything counts as setup until the clients start, which sets the actual end.

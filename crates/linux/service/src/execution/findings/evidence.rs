@@ -74,7 +74,7 @@ impl State {
     /// bytes that a node has sent.
     pub(in crate::execution) fn note_reply(&mut self) {
         let [earlier @ .., latest] = &self.trace.transfers[..] else { return };
-        if !self.input.test.has_client_programs() {
+        if self.input.test.programs().is_none() {
             return;
         }
 

@@ -18,9 +18,9 @@ impl State {
     pub(in crate::execution) fn finish_call(&mut self, id: u32, is_answered: bool) {
         self.clients.queues.finish(id, is_answered);
 
-        // Without `servers`, a system's clients pick their own servers, so a call's target is
-        // unknown.
-        let knows_servers = self.input.test.servers().is_some() || !self.input.test.has_driver();
+        // If a client picks its own server, its call's target is unknown.
+        let test = &self.input.test;
+        let knows_servers = test.servers().is_some() || !test.policy().clients_pick_servers;
         if knows_servers && self.topology.node_count() > 1 {
             self.watch_failover(id, is_answered);
         }

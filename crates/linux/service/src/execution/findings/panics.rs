@@ -299,8 +299,7 @@ impl Panic {
 
     /// Returns whether the harness raised the panic.
     fn is_internal(&self, test: &Test) -> bool {
-        // A `tribunal.toml` runs none of the user's Rust code in this process.
-        test.has_driver() || kernel::is_harness_source(&self.file)
+        !test.policy().hosts_closures || kernel::is_harness_source(&self.file)
     }
 
     /// Returns whether tokio has refused to block a runtime that has only one thread.

@@ -84,7 +84,7 @@ pub(in crate::execution) fn awaited() -> Option<String> {
 /// Records how the run has used the statics that both the test and its nodes can reach. A violation
 /// becomes unknown if the test's body has missed a node's change, or a node has missed the body's.
 pub(in crate::execution) fn check(test: &Test, findings: &mut Findings, verdict: &mut Verdict) {
-    if test.has_driver() {
+    if !test.policy().hosts_closures {
         return;
     }
     for StaticUse { path, usage, is_in_body } in kernel::static_uses() {

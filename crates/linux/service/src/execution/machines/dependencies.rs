@@ -12,6 +12,7 @@ use crate::execution::state::State;
 use crate::execution::state::input::Input;
 use crate::execution::state::topology::Topology;
 use crate::execution::state::trace::Trace;
+use crate::test::Source;
 use node::NodeId;
 use std::collections::BTreeSet;
 use world::{EventKind, FaultKind};
@@ -29,7 +30,7 @@ pub(super) fn restart_hint(state: &State, node: NodeId, status: Option<i32>) -> 
     }
 
     let group = topology.group_name(node);
-    if !input.test.has_file() {
+    if input.test.policy().source == Source::Code {
         return checkers::field!(
             "hint",
             "if {group} may exit, and production restarts it, call \

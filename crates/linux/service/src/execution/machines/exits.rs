@@ -12,14 +12,15 @@
 //! 5. A Compose service that exits with status 0 may be a one-off task. `stops` records that.
 //! 6. In the first run, the verdict is `Unknown` if the test may be waiting for the node.
 //!
-//! A machine's *supervisor* is its restart policy. The *heal* ends all faults. A *system* is a test
-//! from a `tribunal.toml`. The *first run* of a test has no case, and collects what it declares.
+//! A machine's *supervisor* is its restart policy. The *first run* of a test has no case, and
+//! collects what it declares.
 
 use super::dependencies::restart_hint;
 use super::restarts::MANY_FAILURES;
 use crate::execution::findings::panics::panic_before_exit;
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::Status;
+use crate::test::Source;
 use checkers::{Anomaly, Verdict};
 use explorer::output::{PrintedPanic, cause, gist, quote};
 use explorer::signature::add_consequence;
@@ -252,7 +253,7 @@ impl State {
         let may_succeed = machine.supervisor.as_ref().is_some_and(|policy| !policy.rejects_success);
         let hint = if status != Some(0) || may_succeed || !machine.runs_program() {
             ""
-        } else if self.input.test.has_file() && machine.container.is_some() {
+        } else if self.input.test.policy().source == Source::File && machine.container.is_some() {
             " (a one-off task needs `job = true`)"
         } else {
             " (a program must stay in the foreground)"

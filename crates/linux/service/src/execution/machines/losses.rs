@@ -13,6 +13,7 @@
 use super::readiness::ready_timeout;
 use crate::evidence::Fact;
 use crate::execution::state::State;
+use crate::test::Source;
 use node::NodeId;
 use world::EventKind;
 use world::parts::nanos;
@@ -61,9 +62,9 @@ impl State {
             )
             .below();
         }
-        let setting = match self.input.test.has_file() {
-            true => format!("set `may_lose = 1` in [machines.{group}]"),
-            false => "call `Machine::may_lose`".to_owned(),
+        let setting = match self.input.test.policy().source {
+            Source::File => format!("set `may_lose = 1` in [machines.{group}]"),
+            Source::Code => "call `Machine::may_lose`".to_owned(),
         };
         checkers::field!(
             "hint",

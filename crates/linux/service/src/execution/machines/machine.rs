@@ -58,7 +58,7 @@ impl SharedRun {
             }
             Code::Program(program) => {
                 let mut program = with_membership(&self.state().topology, id, program);
-                if !self.test().has_driver() {
+                if !self.test().policy().sets_sdk_variables {
                     for (name, value) in SDK_VARIABLES {
                         program = program.with_variable(name, value);
                     }
@@ -161,7 +161,8 @@ impl State {
             self.arm(CountFrom::Fault { origin, node });
         }
 
-        let is_program = matches!(code, Code::Program(_)) || self.input.test.has_driver();
+        let is_program =
+            matches!(code, Code::Program(_)) || !self.input.test.policy().hosts_closures;
         let suffix = if is_program { " (program)" } else { "" };
         let text = format!("incarnation {incarnation}{suffix}{changes}");
         self.note(EventKind::Boot, node, Some(origin), &incarnation, || text);

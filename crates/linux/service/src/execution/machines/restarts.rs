@@ -20,6 +20,7 @@ use crate::evidence::recovery::LateExit;
 use crate::execution::state::State;
 use crate::execution::state::machine::{CrashLoop, STABLE_TIME};
 use crate::lifecycle::Status;
+use crate::test::Recovery;
 use checkers::Verdict;
 use node::NodeId;
 use std::time::Duration;
@@ -54,7 +55,8 @@ impl State {
         let is_error = exit.status != Some(0) && !is_listed;
         // Only a system is watched. In a Rust test, a loop of exits with status 0 would go
         // unnoticed, so every exit of a supervised node counts as a failure.
-        let must_get_stable = supervisor.is_some() && !self.input.test.has_driver();
+        let must_get_stable =
+            supervisor.is_some() && self.input.test.policy().recovery == Recovery::FinalChecks;
         let is_failure = is_error || must_get_stable;
 
         if let Some(verdict) = self.track_crash_loop(node, is_failure, &exit.text) {

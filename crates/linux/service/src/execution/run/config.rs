@@ -32,13 +32,12 @@ pub(super) fn configure(
         sync,
         call_time: settings.call_time_ns.map(|time| Duration::from_nanos(time.into())),
         deadline: *deadline,
+        deadline_option: Some(test.policy().deadline_option),
         backtraces: *detail == Detail::Sources,
         snapshots: snapshots.is_some(),
         // Only a run under a debugger has no deadline.
         real_threads: deadline.is_none(),
-        // A system formats message texts at once: the secrets to mask grow during its run, and the
-        // formatting is cheap compared with running its programs.
-        defers_texts: !test.has_driver(),
+        defers_texts: test.policy().trace.defers_texts,
         logs_effects: true,
         on_record: Some(stops::at_record),
         logs_locked_reads: test.requests().is_some(),

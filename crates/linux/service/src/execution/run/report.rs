@@ -29,11 +29,7 @@ fn finish_case(state: &mut State, order: &SharedOrder) -> Option<Scheduled> {
 /// Returns the result of a run that the kernel has stopped.
 pub(super) fn halted(order: &SharedOrder, halt: &kernel::Halt) -> Ran {
     let scheduled = SharedRun::current().and_then(|run| finish_case(&mut *run.try_state()?, order));
-
-    // The kernel's message names the test's option, which a command sets with a flag.
-    let setting = order.lock().job.test.deadline_setting();
-    let why = halt.to_string().replace("deadline_s", setting);
-    Ran { scheduled, ..Outcome::unknown(why).into() }
+    Ran { scheduled, ..Outcome::unknown(halt.to_string()).into() }
 }
 
 /// Returns the result of a run that has ended, with the detail that its job asks for.

@@ -15,7 +15,8 @@ use world::parts::STOPPING;
 /// The events of a run's evidence. An operation's number is its position among those begun.
 #[derive(Default)]
 pub(in crate::execution) struct Collector {
-    has_driver: bool,
+    /// Whether the body says what each result has checked.
+    reports_checks: bool,
     /// The events, each with its time.
     events: Vec<(u64, Event)>,
     /// The commands that have run on the body's machine, each with its start, in order.
@@ -28,7 +29,7 @@ pub(in crate::execution) struct Collector {
 
 impl Collector {
     pub(super) fn new(test: &Test) -> Self {
-        Self { has_driver: test.has_driver(), ..Self::default() }
+        Self { reports_checks: test.policy().reports_checks, ..Self::default() }
     }
 
     pub(in crate::execution) fn report(&mut self, at: u64, event: Event) {
@@ -65,7 +66,7 @@ impl Collector {
     /// Records a response to a Rust test. The harness cannot see what the body does with a
     /// response, so it counts every one as checked.
     pub(in crate::execution) fn respond(&mut self, started: u64, end: u64) {
-        if !self.has_driver {
+        if !self.reports_checks {
             self.report(end, Event::Response { started });
         }
     }
@@ -75,7 +76,7 @@ impl Collector {
     pub(in crate::execution) fn begin(&mut self, text: &str) {
         let name = text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
         let is_kind = |name: &&str| name.starts_with(char::is_uppercase);
-        let kind = name.filter(is_kind).filter(|_| !self.has_driver);
+        let kind = name.filter(is_kind).filter(|_| !self.reports_checks);
         let kind = kind.map(str::to_owned);
 
         let now = kernel::now();
@@ -129,7 +130,9 @@ impl Collector {
             }
             // A Rust test can check a scripted fault in other ways, such as by a call that must
             // fail. So keep only those that stop a process and are followed by a call.
-            Event::Fault { kind, .. } => self.has_driver || STOPPING.has(kind) && *at <= last_call,
+            Event::Fault { kind, .. } => {
+                self.reports_checks || STOPPING.has(kind) && *at <= last_call
+            }
             _ => true,
         });
 

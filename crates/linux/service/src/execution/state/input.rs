@@ -1,14 +1,14 @@
 //! The input of a run: the test's options, and the case.
 //!
-//! A *case* is one generated set of calls and faults. The *first run* of a test has none: it only
-//! collects what the test's body declares, so that cases can be generated.
+//! The *first run* of a test has no case: it only collects what the test's body declares, so that
+//! cases can be generated.
 
 use crate::scenario::ServiceCase;
 use crate::scenario::anchors::{self, Anchor, LONGEST_WAIT};
 use crate::scenario::config::Config;
 use crate::scenario::faults;
 use crate::scenario::vary::Varied;
-use crate::test::Test;
+use crate::test::{Recovery, Test};
 use explorer::Data;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -67,7 +67,7 @@ impl Input {
 
     /// Returns whether the run has a recovery phase, as each case does whose clients are programs.
     pub(in crate::execution) fn has_recovery_phase(&self) -> bool {
-        !self.is_first_run() && self.test.has_client_programs()
+        !self.is_first_run() && self.test.policy().recovery == Recovery::Phase
     }
 
     /// Returns the case's seed, or 0 in the first run.

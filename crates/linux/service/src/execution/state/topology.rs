@@ -107,7 +107,7 @@ impl Topology {
         debug_assert!(self.clients.is_empty(), "the clients are created once");
         for client in 0..count {
             let address = ip(self.client(client).index());
-            self.clients.push(control::machine(address, &format!("client-{client}")));
+            self.clients.push(control::client(address, &format!("client-{client}")));
         }
 
         // A serial run has only the first client, and a server may store its client's address.

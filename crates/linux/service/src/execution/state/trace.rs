@@ -89,7 +89,7 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) lost: Vec<LostEvent>,
     /// The sends and receives between machines, including those of clients.
     pub(in crate::execution) transfers: Vec<Transfer>,
-    /// When a fault has last broken a connection between two machines of a system.
+    /// When a fault has last broken a connection between two machines.
     pub(in crate::execution) broken_at: BTreeMap<[NodeId; 2], u64>,
     /// The random delays and losses of packets.
     pub(in crate::execution) drawn: Vec<Drawn>,
@@ -192,7 +192,7 @@ impl Trace {
     pub(in crate::execution) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
         let mut lost = self.lost.iter().filter(|lost| lost.node == node && lost.at <= before);
         lost.any(|LostEvent { write, .. }| {
-            write.path == path || write.what.rsplit(' ').next() == Some(path)
+            write.path == path || write.target.as_deref() == Some(path)
         })
     }
 }

@@ -39,7 +39,7 @@ impl State {
         // Add the events that explain a failure, and mark the calls that the verdict is about.
         add_rereads(trace, topology, events, lookups);
         add_hangups(trace, topology, input, events);
-        if !input.test.has_driver() {
+        if input.test.policy().hosts_closures {
             add_partial_reads(trace, topology, events);
             add_dropped_futures(trace, topology, events);
         }

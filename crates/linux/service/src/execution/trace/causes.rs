@@ -17,6 +17,7 @@ use kernel::Message;
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use world::parts::Tag;
 use world::{Address, EventKind, Origin, TraceEvent};
 
 /// The time within which a machine reacts to an event, in nanoseconds.
@@ -30,6 +31,8 @@ pub(super) struct Attribution {
     pub(super) extra_delay_ns: u64,
     /// Whether the clients' own sends and receives get events.
     pub(super) shows_clients: bool,
+    /// The tags of the clients' sends, by the indices of their transfers.
+    pub(super) client_tags: BTreeMap<usize, Tag>,
 }
 
 /// An event for a client's send or receive, which is not in the trace yet.
@@ -47,16 +50,17 @@ pub(super) fn attribute(
     settings: Attribution,
 ) -> Vec<ClientEvent> {
     let mut tracker = Tracker { settings, causes: BTreeMap::new(), sent: Sent::default() };
-    let mut transfers = transfers.iter().peekable();
+    let mut transfers = transfers.iter().enumerate().peekable();
     let mut added = Vec::new();
 
     for (index, event) in events.iter_mut().enumerate() {
         // These are the clients' transfers since the previous event, and this event's own.
         let mut own_message = None;
-        while let Some(transfer) = transfers.next_if(|transfer| transfer.index <= index) {
+        while let Some((number, transfer)) = transfers.next_if(|(_, next)| next.index <= index) {
             if transfer.is_traced {
                 own_message = Some(&transfer.message);
-            } else if let Some(event) = tracker.add_client_transfer(transfer) {
+            } else if let Some(mut event) = tracker.add_client_transfer(transfer) {
+                event.tag = tracker.settings.client_tags.remove(&number);
                 added.push(ClientEvent { before: index, event });
             }
         }
@@ -221,19 +225,22 @@ impl<'a> Sent<'a> {
 
 /// Marks the messages that were read more than `usual` nanoseconds after their send, or never. An
 /// unread message sent at or after `until` is not marked, since the run may just have ended first.
+///
+/// Returns the tags of the clients' sends, which have no events yet.
 pub(super) fn mark_late(
     events: &mut [RunEvent],
     transfers: &mut [Transfer],
     usual: u64,
     until: u64,
-) {
+) -> BTreeMap<usize, Tag> {
     // The time of the first receive that ends at each position.
     let mut read_at = BTreeMap::new();
     for receive in transfers.iter().filter(|transfer| !transfer.is_send) {
         read_at.entry(Offset::end_of(&receive.message)).or_insert(receive.at);
     }
 
-    for send in transfers.iter_mut().filter(|transfer| transfer.is_send) {
+    let mut client_tags = BTreeMap::new();
+    for (number, send) in transfers.iter_mut().enumerate().filter(|(_, one)| one.is_send) {
         let Message { stream, bytes, .. } = &send.message;
         let after_first_byte = Offset { stream: *stream, byte: bytes.start + 1 };
         let note = match read_at.range(after_first_byte.onward()).next() {
@@ -243,7 +250,14 @@ pub(super) fn mark_late(
         };
 
         let text = if send.is_traced { &mut events[send.index].text } else { &mut send.text };
+        let tag = Tag::Late(text.clone());
         *text += &format!(" ✗ {note}");
+        if send.is_traced {
+            events[send.index].tag = Some(tag);
+        } else {
+            client_tags.insert(number, tag);
+        }
         send.mean(events, Meaning::Late);
     }
+    client_tags
 }

@@ -70,7 +70,8 @@ fn has_long_hold(input: &Input, topology: &Topology, node: NodeId) -> bool {
 /// Appends the name of a fault's kind, such as `(reset)`, to its first event, unless the text has
 /// that word. A system's faults all get their names, and a Rust test's only `small_buffers`.
 pub(in crate::execution) fn name_faults(input: &Input, events: &mut [RunEvent]) {
-    let needs_name = |kind: &FaultKind| input.test.has_driver() || *kind == FaultKind::SmallBuffers;
+    let names_all = input.test.policy().trace.names_faults;
+    let needs_name = |kind: &FaultKind| names_all || *kind == FaultKind::SmallBuffers;
 
     let mut named = BTreeSet::new();
     for event in events.iter_mut().filter(|event| event.what == EventKind::Fault) {

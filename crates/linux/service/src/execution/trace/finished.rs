@@ -10,6 +10,7 @@ use super::hangups::mark_resent;
 use super::repeats::merge_repeats;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
+use std::collections::BTreeMap;
 use std::path::Path;
 use world::parts::nanos;
 use world::{Address, EventKind, TraceEvent};
@@ -70,15 +71,18 @@ impl State {
         let is_disturbance = |event: &&RunEvent| {
             matches!(event.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
         };
+        let mut client_tags = BTreeMap::new();
         if has_programs && let Some(last) = events.iter().rfind(is_disturbance) {
             let until = last.at;
-            mark_late(events, &mut self.trace.transfers, round_trip_ns + SLOW_READ_NS, until);
+            let usual = round_trip_ns + SLOW_READ_NS;
+            client_tags = mark_late(events, &mut self.trace.transfers, usual, until);
         }
 
         let settings = Attribution {
             nodes: self.topology.node_count(),
             extra_delay_ns: round_trip_ns,
             shows_clients: has_programs,
+            client_tags,
         };
         attribute(events, &self.trace.transfers, settings)
     }

@@ -105,8 +105,7 @@ pub(in crate::execution) fn add_hangups(
         // A closing names the stream that its machine reads. The server reads the requests.
         let is_server = carries_requests(stream);
         let is_hang_up = !is_server && verb != "times out";
-        // A system's trace shows the end of the client's command instead.
-        if is_hang_up && input.test.has_driver() {
+        if is_hang_up && !input.test.policy().trace.shows_hangups {
             continue;
         }
         let Some(node) = topology.column(machine) else { continue };

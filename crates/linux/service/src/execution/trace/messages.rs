@@ -17,7 +17,6 @@ use history::Intent;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use wire::{Decoder, HTTP2_PREFACE, Language, Message, opaque};
-use world::EventKind;
 use world::parts::ErrorStatus;
 
 /// The maximum length of a message in an event's text, in characters.
@@ -352,12 +351,11 @@ pub(super) fn set_text(trace: &mut Trace, index: usize, text: String) {
     let events = &mut trace.events;
 
     // A fault on one of its packets quotes raw bytes, which may have a password. Such an event
-    // has the transfer's time and reads `<fault>: <bytes>`, so quote the masked text instead.
+    // has the transfer's time, and gets the masked text instead.
     let later = events.iter_mut().skip(transfer.index);
     for event in later.take_while(|event| event.at == transfer.at) {
-        if matches!(event.what, EventKind::Fault | EventKind::Mark) && event.peer.is_some() {
-            let fault = event.text.split(": ").next().unwrap_or_default();
-            event.text = format!("{fault}: {text:.MAX_QUOTE$}");
+        if let Some(fault) = event.quote().map(|(fault, _)| fault.to_owned()) {
+            event.set_quote(&fault, &format!("{text:.MAX_QUOTE$}"));
         }
     }
 

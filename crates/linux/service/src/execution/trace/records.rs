@@ -66,6 +66,7 @@ impl State {
         });
 
         let mut origin = None;
+        let mut preface = None;
         let what = match activity {
             Activity::Write => EventKind::Persist,
             Activity::Sync => EventKind::Force,
@@ -90,7 +91,10 @@ impl State {
             Activity::Packet(fault, index) => {
                 let ends = node.into_iter().chain(peer);
                 self.faults.packet_fault_at.extend(ends.map(|end| (end, at)));
-                origin = self.add_packet_fault(address, fault, index, &mut record);
+                origin = self.add_packet_fault(address, fault, index);
+                let words = describe_packet_fault(fault, at);
+                record.text = format!("{words}: {}", record.text);
+                preface = Some(words.len());
                 // A trace shows every `Fault` event, so random packet faults are recorded as marks.
                 if origin.is_some() { EventKind::Fault } else { EventKind::Mark }
             }
@@ -110,7 +114,8 @@ impl State {
             Activity::Break(_) | Activity::Answer(_) => None,
             _ => peer,
         };
-        let event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &record.text) };
+        let event =
+            TraceEvent { peer, origin, preface, ..TraceEvent::new(at, node, what, &record.text) };
         self.add_record_event(event, record);
     }
 
@@ -139,9 +144,7 @@ impl State {
         if is_answer {
             self.faults.service.answered.extend(peer);
         }
-        if let Some((one, other)) = node.zip(peer)
-            && self.input.test.has_driver()
-        {
+        if let Some((one, other)) = node.zip(peer) {
             self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
         }
 
@@ -222,7 +225,7 @@ impl State {
         }
     }
 
-    /// Records a fault on a packet, and adds it to the packet's description.
+    /// Records a fault on a packet.
     ///
     /// `index` is the fault's position in the plan, or `None` for a random fault. Returns the
     /// origin of a planned fault, and `None` for a random one.
@@ -231,21 +234,9 @@ impl State {
         address: Option<Address>,
         fault: PacketFault,
         index: Option<usize>,
-        Record { at, text, .. }: &mut Record,
     ) -> Option<Origin> {
-        let kind = match fault {
-            PacketFault::Delay(by) => Kind::Delay { by: Duration::from_nanos(by) },
-            PacketFault::Loss => Kind::Loss,
-        };
-        let until = match fault {
-            PacketFault::Delay(by) => {
-                format!(", until {}", explorer::trace::time(at.saturating_add(by)))
-            }
-            PacketFault::Loss => String::new(),
-        };
-        *text = format!("{}{until}: {text}", world::describe(&kind));
-
         let Some(index) = index else {
+            let kind = kind_of(fault);
             self.trace.drawn.extend(address.map(|address| Drawn { address, kind }));
             return None;
         };
@@ -265,6 +256,22 @@ impl State {
         event.incarnation = self.topology.get(event.node).map_or(0, |machine| machine.incarnation);
         self.trace.push(event, about);
     }
+}
+
+fn kind_of(fault: PacketFault) -> Kind {
+    match fault {
+        PacketFault::Delay(by) => Kind::Delay { by: Duration::from_nanos(by) },
+        PacketFault::Loss => Kind::Loss,
+    }
+}
+
+/// Describes a fault on a packet that is sent at the time `at`.
+fn describe_packet_fault(fault: PacketFault, at: u64) -> String {
+    let mut text = world::describe(&kind_of(fault));
+    if let PacketFault::Delay(by) = fault {
+        text += &format!(", until {}", explorer::trace::time(at.saturating_add(by)));
+    }
+    text
 }
 
 /// Returns the typed payload of an activity's event, for the scheduler, the shrinker and traces.

@@ -16,9 +16,10 @@ pub(in crate::execution) fn merge_repeats(events: Vec<(RunEvent, Option<&str>)>)
         };
         let writes = events.filter(|event| event.what == EventKind::Persist).count();
         let synced = if last.what == EventKind::Force { " and syncs it" } else { "" };
-        let line = last.site.as_ref().map(|line| format!(" · {line}")).unwrap_or_default();
-        let text = format!("{file} {writes} times{synced}{line}");
-        merged.push(TraceEvent { what: EventKind::Persist, text, ..last.trace.clone() }.into());
+        let text = format!("{file} {writes} times{synced}");
+        let mut event = TraceEvent { what: EventKind::Persist, text, ..last.trace.clone() };
+        last.site.iter().for_each(|line| event.set_site(line));
+        merged.push(event.into());
     }
     merged
 }

@@ -24,7 +24,7 @@ pub(in crate::execution) fn may_watch_drops(Job { case, test, .. }: &Job) -> boo
             || choices.breakpoints.is_some()
             || choices.preempt.iter().any(|own| own.instruction.is_some())
     };
-    !test.has_driver() && !case.nodes.iter().any(is_stepped)
+    test.policy().hosts_closures && !case.nodes.iter().any(is_stepped)
 }
 
 impl SharedRun {

@@ -22,15 +22,8 @@ const MAX_OTHERS: usize = 8;
 pub(super) fn lines(events: &[TraceEvent]) -> impl Iterator<Item = Line> {
     log_events(events).into_iter().map(|index| {
         let log = &events[index];
-        Line {
-            event: index,
-            at: log.at,
-            node: log.node.index(),
-            text: message_first(&log.text).unwrap_or_else(|| log.text.clone()),
-            about: String::new(),
-            rank: Rank::Minor,
-            verb: None,
-        }
+        let text = message_first(&log.text).unwrap_or_else(|| log.text.clone());
+        Line::new(index, log, Rank::Minor, text)
     })
 }
 

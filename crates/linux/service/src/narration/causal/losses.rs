@@ -77,12 +77,12 @@ impl<'a> Chooser<'a> {
     }
 
     /// Returns whether the lost write at the line `loss` was in the file of a later reread. A lost
-    /// rename has damaged its target too, which only the event's text names.
+    /// rename has damaged its target too.
     fn has_damaged(&self, loss: usize, reread: &Reread<'_>) -> bool {
         let event = self.event(loss);
         let Some(Tag::Unsynced { path, .. }) = &event.tag else { return false };
-        let is_own_file = event.text.get(path.clone()) == Some(reread.path);
-        let is_target = event.text.split([' ', ',']).any(|word| word == reread.path);
+        let is_own_file = event.text.get(path.range.clone()) == Some(reread.path);
+        let is_target = path.target.as_deref() == Some(reread.path);
 
         let is_same_machine = event.node == self.event(reread.line).node;
         loss < reread.line && is_same_machine && (is_own_file || is_target)

@@ -8,6 +8,7 @@ use super::decoded::Interest;
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::narration::exchanges::BURST_GAP;
 use explorer::trace::parts::{FxHashMap, FxHashSet, clip};
+use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
 /// A system is *quiet* once this many nanoseconds have passed since the last operation, fault or
@@ -26,7 +27,7 @@ const KEPT_END: usize = 44;
 
 /// Returns a message's text, without the note that it was late.
 fn contents(event: &TraceEvent) -> &str {
-    event.text.split(" ✗ ").next().unwrap_or_default()
+    if let Some(Tag::Late(contents)) = &event.tag { contents } else { &event.text }
 }
 
 /// Returns a message's *shape*: its words without ids, which stay the same when it is repeated. A
@@ -121,10 +122,10 @@ impl Chooser<'_> {
     /// Gives opaque messages the layout of the decoded requests beside them.
     fn put_receivers_first(&mut self) {
         for line in 0..self.lines.len() {
-            if self.is_opaque(line)
-                && let Some((text, receiver)) = self.lines[line].text.rsplit_once(" ─▶ ")
-            {
-                self.lines[line].text = format!("─▶ {receiver}  {text}");
+            let receivers = &self.lines[line].receivers;
+            if self.is_opaque(line) && !receivers.is_empty() {
+                let receivers = receivers.join(", ");
+                self.lines[line].text = format!("─▶ {receivers}  {}", self.event(line).text);
             }
         }
     }

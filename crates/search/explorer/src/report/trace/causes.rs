@@ -172,16 +172,9 @@ pub(super) fn add_silent_timers(lines: &mut Vec<Line>, events: &[TraceEvent], no
         let position = lines.partition_point(|line| line.event < index);
         let next = lines[position..].iter().find(|line| line.node == node);
         if next.is_some_and(|line| line.event > index && line.rank == Rank::Caused) {
-            let line = Line {
-                event: index,
-                at: event.at,
-                node,
-                text: format!("timer {}", terse(&event.text)),
-                about: name.to_owned(),
-                rank: Rank::Minor,
-                verb: None,
-            };
-            lines.insert(position, line);
+            let line =
+                Line::new(index, event, Rank::Minor, format!("timer {}", terse(&event.text)));
+            lines.insert(position, Line { about: name.to_owned(), ..line });
         }
     }
 }

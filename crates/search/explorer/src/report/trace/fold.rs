@@ -205,6 +205,7 @@ mod tests {
             about: letter.to_string(),
             rank: rank(letter),
             verb: None,
+            receivers: Vec::new(),
         };
         ranks.chars().map(line).collect()
     }

@@ -176,14 +176,21 @@ impl Layout<'_> {
         Columns { nodes, width }
     }
 
-    /// Returns a column's title. Messages and records refer to machines by id, so the title has the
-    /// id if any line mentions it.
+    /// Returns the machines whose columns have their ids in their titles.
+    pub(super) fn nodes_titled_with_ids(&self) -> Vec<usize> {
+        self.columns().nodes.into_iter().filter(|node| self.needs_id(*node)).collect()
+    }
+
+    /// Returns whether a line mentions a machine by its id, as messages and records do.
+    fn needs_id(&self, node: usize) -> bool {
+        let id = format!("n{node}");
+        let mut lines = self.rows.iter().filter_map(Row::line);
+        self.name(node) != id && lines.any(|line| mentions(&line.text, &id))
+    }
+
     fn title(&self, node: usize) -> String {
         let name = self.name(node);
-        let id = format!("n{node}");
-        let is_mentioned =
-            self.rows.iter().filter_map(Row::line).any(|line| mentions(&line.text, &id));
-        if is_mentioned && name != id { format!("{name} ({id})") } else { name.to_owned() }
+        if self.needs_id(node) { format!("{name} (n{node})") } else { name.to_owned() }
     }
 
     /// Returns the lines that belong in a column.

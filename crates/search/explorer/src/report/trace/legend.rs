@@ -5,28 +5,42 @@ use super::model::LINE_WIDTH;
 use crate::run::term::Term;
 use checkers::field;
 
-/// The verb of a synced write.
-const FORCE: Term = Term::new("force", "a write that is synced to disk");
+/// What a trace shows besides the notation of its protocol.
+#[derive(Default)]
+pub(super) struct Shown {
+    /// The machines whose ids are in the titles of their columns.
+    pub(super) titled: Vec<usize>,
+    /// Whether it has a synced write.
+    pub(super) has_force: bool,
+}
 
 /// Returns the lines of a legend for `text`, which has a trace and its verdict.
-pub(super) fn legend(text: &str, names: &[String], servers: usize, terms: &[Term]) -> Vec<String> {
+pub(super) fn legend(
+    text: &str,
+    shown: &Shown,
+    names: &[String],
+    servers: usize,
+    terms: &[Term],
+) -> Vec<String> {
     let mut entries = Vec::from_iter(explain_call(text, names));
 
     for (node, name) in names.iter().enumerate() {
         let id = format!("n{node}");
-        let is_in_header = text.contains(&format!("{name} ({id})"));
         // A call's number leads to its client's line, so a request id alone needs no entry.
         let is_needed = if node < servers {
             mentions(text, &id)
         } else {
             mentions(&text.replace(&format!("{id}#"), ""), &id)
         };
-        if is_needed && !is_in_header && *name != id {
+        if is_needed && !shown.titled.contains(&node) && *name != id {
             entries.push(format!("{id}: {name}"));
         }
     }
 
-    for term in [FORCE].iter().chain(terms) {
+    if shown.has_force {
+        entries.push("force: a write that is synced to disk".to_owned());
+    }
+    for term in terms {
         let word = words_like(text, term.sample).next();
         entries.extend(word.map(|word| format!("{word}: {}", term.meaning)));
     }
@@ -79,7 +93,8 @@ mod tests {
 
     fn legend_of(text: &str) -> Vec<String> {
         let names = ["n0", "store", "client 0"].map(String::from);
-        legend(text, &names, 2, &[Term::new("t0.1", "a transaction"), Term::new("k0", "a key")])
+        let terms = [Term::new("t0.1", "a transaction"), Term::new("k0", "a key")];
+        legend(text, &Shown::default(), &names, 2, &terms)
     }
 
     #[test]

@@ -5,8 +5,7 @@
 //! all other events. The module `protocol` is the caller for the effects of a `Node`.
 //!
 //! A line's [`Rank`] decides how early it is hidden, and a smaller rank is more important. *Noise*
-//! is the messages that a scenario declares unimportant. The *heal* is the end of all faults. Times
-//! are virtual nanoseconds.
+//! is the messages that a scenario declares unimportant. Times are virtual nanoseconds.
 
 use super::model::{Line, Rank};
 use crate::run::outcome::Record;
@@ -142,8 +141,16 @@ impl<'a> Narrator<'a> {
             rank = Rank::Repeat;
         }
 
-        let node = event.node.index();
-        self.lines.push(Line { event: index, at: event.at, node, text, about, rank, verb: None });
+        self.lines.push(Line { about, ..Line::new(index, event, rank, text) });
+    }
+
+    /// Adds the line of a message, with its receiver.
+    pub fn add_message(&mut self, event: &TraceEvent, rank: Rank, text: &str) {
+        let receiver = self.peer(event);
+        self.add(event, rank, format!("{text} ─▶ {receiver}"));
+        if let Some(line) = self.lines.last_mut() {
+            line.receivers.push(receiver.to_owned());
+        }
     }
 
     /// Adds a line whose importance depends on what has caused its event.
@@ -178,9 +185,7 @@ impl<'a> Narrator<'a> {
     pub fn add_common(&mut self, event: &TraceEvent, text: &str) {
         match event.what {
             // Minor, because the client's result gets its own line.
-            EventKind::Reply => {
-                self.add(event, Rank::Minor, format!("{text} ─▶ {}", self.peer(event)));
-            }
+            EventKind::Reply => self.add_message(event, Rank::Minor, text),
             EventKind::Persist => self.add_write(event, "write", text),
             EventKind::Mark if event.tag == Some(Tag::Claim) => {
                 self.add(event, Rank::Decisive, format!("INVARIANT {}", event.text));
@@ -237,6 +242,9 @@ impl<'a> Narrator<'a> {
         let peer = self.peer(event);
         if let Some(line) = self.lines.last_mut() {
             line.text.extend([if is_broadcast { ", " } else { " ─▶ " }, peer]);
+            if !line.receivers.is_empty() {
+                line.receivers.push(peer.to_owned());
+            }
         }
         true
     }

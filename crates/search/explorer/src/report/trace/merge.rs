@@ -77,6 +77,7 @@ fn lines_are_joined_where_no_order_is_lost() {
         about: text.into(),
         rank,
         verb: (rank == Rank::Written).then_some("force"),
+        receivers: Vec::new(),
     };
     let names = ["n0", "n1", "n2"].map(String::from);
     let rows = super::fold::shorten(lines.map(line).into(), &["Ping"], &names, 7).into_iter();

@@ -107,10 +107,15 @@ fn tell_protocol(
     let omitted_logs = logs.len().saturating_sub(MAX_LOGS);
     let logs = &logs[omitted_logs..];
     let layout = Layout { rows: &rows, events, names, servers, logs, omitted_logs };
-    let mut trace =
-        if layout.fits_columns() { layout.in_columns() } else { layout.as_list(LINE_WIDTH) };
+    let has_columns = layout.fits_columns();
+    let mut trace = if has_columns { layout.in_columns() } else { layout.as_list(LINE_WIDTH) };
 
     let text = format!("{}\n{verdict}", trace.lines.join("\n"));
-    trace.extend(legend::legend(&text, names, servers, terms));
+    let is_force = |line: &model::Line| line.verb == Some(protocol::FORCE);
+    let shown = legend::Shown {
+        titled: if has_columns { layout.nodes_titled_with_ids() } else { Vec::new() },
+        has_force: rows.iter().filter_map(model::Row::line).any(is_force),
+    };
+    trace.extend(legend::legend(&text, &shown, names, servers, terms));
     trace
 }

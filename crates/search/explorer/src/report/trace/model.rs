@@ -48,6 +48,8 @@ pub struct Line {
     pub rank: Rank,
     /// For a write or a sync, the verb with which `text` starts.
     pub verb: Option<&'static str>,
+    /// For a message, the names of its receivers, with which `text` ends.
+    pub receivers: Vec<String>,
 }
 
 /// An entry of a shortened trace.
@@ -69,6 +71,20 @@ impl Row {
 }
 
 impl Line {
+    /// Creates the line of the event with this index. It is neither a write nor a message.
+    pub fn new(index: usize, event: &TraceEvent, rank: Rank, text: String) -> Self {
+        Self {
+            event: index,
+            at: event.at,
+            node: event.node.index(),
+            text,
+            about: String::new(),
+            rank,
+            verb: None,
+            receivers: Vec::new(),
+        }
+    }
+
     /// Returns the kind of the line's event, or `None` if that event is on another machine. This
     /// happens for a client's fault, which has no event and borrows the index of the next one.
     pub(super) fn kind(&self, events: &[TraceEvent]) -> Option<EventKind> {

@@ -15,6 +15,9 @@ use std::time::Duration;
 use world::parts::{CORRUPT, LOST, nanos};
 use world::{Address, EventKind, Fault, Kind, Origin, Place, TraceEvent};
 
+/// The verb of a synced write.
+pub(super) const FORCE: &str = "force";
+
 /// Returns all lines of a run's trace, before any are hidden.
 pub(super) fn lines(
     record: &Record,
@@ -142,16 +145,16 @@ impl<'a> ProtocolLines<'a> {
             EventKind::Send => self.narrator.add_by_origin(event, format!("{text} ─▶ {peer}")),
             // A client's `Receive` is traced only if a fault has affected the answer.
             EventKind::Receive if event.incarnation == 0 => {
-                let text = format!("FAULT {} (from {peer})", terse_detail(&event.text));
+                let text = format!("FAULT {} (from {peer})", terse_detail(event));
                 self.narrator.add(event, Rank::Decisive, text);
             }
             EventKind::Receive | EventKind::Request => {
                 self.add_arrival(event, &format!("{text} (from {peer})"));
             }
             EventKind::Drop => {
-                self.add_drop(event, &format!("{} (from {peer})", terse_detail(&event.text)));
+                self.add_drop(event, &format!("{} (from {peer})", terse_detail(event)));
             }
-            EventKind::Force => self.narrator.add_write(event, "force", &text),
+            EventKind::Force => self.narrator.add_write(event, FORCE, &text),
             EventKind::Snapshot if !is_initial_write(event) => {
                 self.narrator.add(event, Rank::Minor, "snapshot".to_owned());
             }
@@ -178,7 +181,7 @@ impl<'a> ProtocolLines<'a> {
 
     fn add_fault(&mut self, event: &TraceEvent) {
         if !self.narrator.is_injection(event) {
-            return self.narrator.add_damage(event, terse_detail(&event.text));
+            return self.narrator.add_damage(event, terse_detail(event));
         }
 
         let Some(Fault { id, kind, .. }) = self.narrator.cause(event) else {

@@ -1,10 +1,10 @@
 //! Shortens `Debug` text for readers who do not know the types.
 
-/// Shortens the `Debug` text after the first colon of an engine's message.
-pub(super) fn terse_detail(text: &str) -> String {
-    match text.split_once(": ") {
-        Some((words, about)) => format!("{words}: {}", terse(about)),
-        None => text.to_owned(),
+/// Returns an event's text, with the `Debug` text that it quotes shortened.
+pub(super) fn terse_detail(event: &world::TraceEvent) -> String {
+    match event.quote() {
+        Some((preface, quote)) => format!("{preface}: {}", terse(quote)),
+        None => event.text.clone(),
     }
 }
 
