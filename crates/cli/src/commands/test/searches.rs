@@ -83,7 +83,7 @@ impl Searches<'_> {
                     None => program.name(),
                 });
             }
-            let mut campaigns = Searches {
+            let mut searches = Searches {
                 flags,
                 search,
                 results,
@@ -92,7 +92,7 @@ impl Searches<'_> {
                 shows_output: false,
                 code: exit::HOLDS,
             };
-            work(&mut campaigns).map(|()| campaigns.code)
+            work(&mut searches).map(|()| searches.code)
         })
     }
 
@@ -102,9 +102,9 @@ impl Searches<'_> {
 
     /// Runs a command's only subject, prints its report, and returns the exit code.
     pub(super) fn run_only(flags: &Arguments, subject: &Subject<'_>) -> Result<u8, Failure> {
-        Self::during(flags, subject.program, |campaigns| {
-            let ended = campaigns.run(subject)?;
-            campaigns.results.print(ended.text)
+        Self::during(flags, subject.program, |searches| {
+            let ended = searches.run(subject)?;
+            searches.results.print(ended.text)
         })
     }
 

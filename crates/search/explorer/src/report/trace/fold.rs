@@ -250,9 +250,9 @@ mod tests {
         };
         let events = (1..120).map(event).collect();
         let record = crate::run::outcome::Record { events, ..Default::default() };
-        let story =
+        let trace =
             crate::report::trace::tell(&record, &[], &["n0", "n1", "n2"].map(String::from), 3);
-        assert_eq!(story.iter().filter(|line| line.contains("force E")).count(), 40);
-        assert!(story.len() <= 44, "{story:#?}");
+        assert_eq!(trace.iter().filter(|line| line.contains("force E")).count(), 40);
+        assert!(trace.len() <= 44, "{trace:#?}");
     }
 }

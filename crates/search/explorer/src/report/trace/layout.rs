@@ -136,10 +136,10 @@ impl Layout<'_> {
             log(event, &clip(&event.text, 2 * LOG_WIDTH))
         };
 
-        let mut story = Trace::default();
-        story.extend(header);
+        let mut trace = Trace::default();
+        trace.extend(header);
         if let omitted @ 1.. = self.omitted_logs {
-            story.push(
+            trace.push(
                 gap(&format!("{omitted} earlier log lines: `replay --trace` prints all")),
                 None,
             );
@@ -149,21 +149,21 @@ impl Layout<'_> {
         for row in self.rows {
             match row {
                 Row::Shown(line) if self.events[line.event].is_log() => {
-                    story.push(log(&self.events[line.event], &line.text), Some(line.event));
+                    trace.push(log(&self.events[line.event], &line.text), Some(line.event));
                 }
                 Row::Shown(line) => {
                     while let Some(earlier) = logs.next_if(|index| **index < line.event) {
-                        story.push(inserted_log(earlier), Some(*earlier));
+                        trace.push(inserted_log(earlier), Some(*earlier));
                     }
                     let mut parts = format_line(&padded_time(line.at), line).into_iter();
-                    story.push(parts.next().unwrap_or_default(), Some(line.event));
-                    story.extend(parts);
+                    trace.push(parts.next().unwrap_or_default(), Some(line.event));
+                    trace.extend(parts);
                 }
-                Row::Hidden(hidden) => story.push(gap(hidden), None),
+                Row::Hidden(hidden) => trace.push(gap(hidden), None),
             }
         }
-        logs.for_each(|index| story.push(inserted_log(index), Some(*index)));
-        story
+        logs.for_each(|index| trace.push(inserted_log(index), Some(*index)));
+        trace
     }
 
     fn columns(&self) -> Columns {
@@ -241,7 +241,7 @@ mod tests {
     use node::NodeId;
 
     /// Returns the trace in which two machines each write a record.
-    fn story(first_name: &str, second_record: &str) -> Vec<String> {
+    fn trace(first_name: &str, second_record: &str) -> Vec<String> {
         let write = |node, text| TraceEvent::new(0, NodeId(node), EventKind::Persist, text);
         let events = vec![write(0, "A"), write(1, second_record)];
         tell(&Record { events, ..Record::default() }, &[], &[first_name.into(), "backup".into()], 2)
@@ -249,17 +249,17 @@ mod tests {
 
     #[test]
     fn a_line_that_fits_stands_below_its_machine() {
-        let story = story("primary", "B");
-        assert_eq!(story[0].find("backup"), story[2].find("write B"));
+        let trace = trace("primary", "B");
+        assert_eq!(trace[0].find("backup"), trace[2].find("write B"));
     }
 
     #[test]
     fn a_long_line_makes_the_trace_a_list_and_is_wrapped() {
-        let story = story("primary", &"word ".repeat(30));
-        assert_eq!(story[0], "     0 ms   primary  write A");
-        assert!(story[1].starts_with("     0 ms   backup   write word"));
-        assert_eq!(story.concat().matches("word").count(), 30);
-        assert!(story.iter().all(|line| line.len() <= LINE_WIDTH));
+        let trace = trace("primary", &"word ".repeat(30));
+        assert_eq!(trace[0], "     0 ms   primary  write A");
+        assert!(trace[1].starts_with("     0 ms   backup   write word"));
+        assert_eq!(trace.concat().matches("word").count(), 30);
+        assert!(trace.iter().all(|line| line.len() <= LINE_WIDTH));
     }
 
     #[test]
@@ -274,6 +274,6 @@ mod tests {
 
     #[test]
     fn a_long_title_makes_the_trace_a_list() {
-        assert!(story("transaction coordinator", "B")[0].ends_with("coordinator  write A"));
+        assert!(trace("transaction coordinator", "B")[0].ends_with("coordinator  write A"));
     }
 }
