@@ -23,7 +23,7 @@ const DEBUGGERS: [&str; 2] = ["gdb", "lldb"];
 
 /// Open a saved case in gdb or lldb, with local variables and no time limit
 #[derive(Args)]
-#[command(after_help = "Examples:\n  tribunal debug 4f1c\n  \
+#[command(after_help = "Examples:\n  \
     tribunal debug 4f1c --at 1390.1ms --machine server-2\n  \
     tribunal debug 4f1c --with raft -- -ex 'break lib.rs:42' -ex run")]
 pub(crate) struct Arguments {
@@ -64,7 +64,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 
     let is_program = unclaimed::is_of_system(&header) || unclaimed::is_of_command(name);
     let has_stops = arguments.at.is_some() || arguments.event.is_some();
-    if has_stops && (is_program || header.engine.as_deref() != Some("service")) {
+    if has_stops && (is_program || !tests::is_service_engine(header.engine.as_deref())) {
         return Err(Failure::usage("--at and --event: expected the case of a Rust service's test"));
     }
 

@@ -12,6 +12,11 @@ pub(crate) fn is_test_engine(engine: Option<&str>) -> bool {
     matches!(engine, Some("service" | "store"))
 }
 
+/// Returns whether a saved case with this engine is that of a service or a system.
+pub(crate) fn is_service_engine(engine: Option<&str>) -> bool {
+    engine == Some("service")
+}
+
 /// Returns the package that contains `path`.
 pub(crate) fn package_of(path: &Path) -> Option<PathBuf> {
     let absolute = path.canonicalize().ok()?;

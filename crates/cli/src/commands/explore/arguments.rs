@@ -115,7 +115,7 @@ pub(crate) struct Output {
     #[arg(long, value_name = "DIR", help_heading = OUTPUT)]
     pub(crate) report: Option<PathBuf>,
     /// Where to save failing cases [default: tests/repros; target/tribunal/repros in CI, with
-    /// --mutant or --seed, and for the expected failures of a search of all scenarios]
+    /// --mutant or an unshrunk --seed, and for the expected failures of a search of all scenarios]
     #[arg(long, value_name = "DIR", help_heading = FAILURES)]
     pub(crate) repros: Option<PathBuf>,
 }
