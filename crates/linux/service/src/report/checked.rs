@@ -41,7 +41,8 @@ impl Searched<'_> {
         }
         if let Some(Count { cases, seed }) = self.totals.facts.get(&Fact::Undecided) {
             let all = self.cases_run();
-            let cases = cases.saturating_sub(self.report.cases - all);
+            // A skipped case is undecided too, but has not run.
+            let cases = cases.saturating_sub(self.totals.cases(&Fact::Skipped));
             lines.push(field!("unknown", "{cases} of {all} cases, first seed {seed}"));
         }
         lines
