@@ -290,7 +290,8 @@ impl Finder {
         // A file that is rewritten has two steps: it is emptied, and then filled.
         if let [.., emptied, filled] = &mut self.steps[..=commit] {
             let file = filled.effect.file();
-            emptied.is_commit |= file.is_some() && emptied.effect.file() == file;
+            let is_same_machine = emptied.effect.node == filled.effect.node;
+            emptied.is_commit |= is_same_machine && file.is_some() && emptied.effect.file() == file;
         }
     }
 
