@@ -21,6 +21,12 @@ const C_LIBRARY_SYMBOL: &[u8] = b"__libc_start_main";
 const NAMED_ACCESSES: [(&[u8], Access); 2] =
     [(b"6atomic11atomic_load", Access::Load), (b"6atomic12atomic_store", Access::Store)];
 
+const LOCK: u8 = 0xf0;
+const XCHG_BYTE: u8 = 0x86;
+const XCHG: u8 = 0x87;
+/// A ModRM byte from this value on names two registers, and no memory.
+const TWO_REGISTERS: u8 = 0xc0;
+
 /// Returns the encoded [`table`] of a binary's sites and functions. In the C library, only the
 /// functions of [`LOCKS`] have sites.
 pub(super) fn scan(elf: &Elf<'_>, file: &[u8], owner: Owner) -> Vec<u8> {
@@ -107,7 +113,7 @@ fn jump_target(instruction: &Instruction) -> Option<u64> {
 fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
     let named = NAMED_ACCESSES.iter().find(|(part, _)| contains(symbol, part));
     let named = named.map(|(_, access)| *access);
-    if named.is_none() && !may_be_atomic(code) {
+    if named.is_none() && !(may_be_atomic(code) && has_atomic(code)) {
         return Vec::new();
     }
 
@@ -136,26 +142,64 @@ fn sites_in(code: &[u8], start: u64, symbol: &[u8]) -> Vec<Site> {
     sites
 }
 
-/// Returns `false` if some code has no byte that could be a `lock`, an `xchg` or a `pause`. That is
-/// much faster than decoding it.
+/// Returns `false` if some code has no bytes that could be a `lock`, an `xchg` or a `pause`. That
+/// is much faster than decoding it.
 fn may_be_atomic(code: &[u8]) -> bool {
-    const LOCK: u8 = 0xf0;
-    const XCHG_BYTE: u8 = 0x86;
-    const XCHG: u8 = 0x87;
-    /// A ModRM byte from this value on names two registers, and no memory.
-    const TWO_REGISTERS: u8 = 0xc0;
     /// After this byte, the opcodes of `xchg` are those of conditional jumps.
     const ESCAPE: u8 = 0x0f;
 
     let mut previous = 0;
-    for pair in code.windows(2) {
-        let is_exchange = matches!(pair, [XCHG_BYTE | XCHG, ..TWO_REGISTERS]) && previous != ESCAPE;
-        if pair[0] == LOCK || is_exchange || pair == PAUSE {
+    let mut rest = code;
+    while let [first, after @ ..] = rest {
+        let is_atomic = match (*first, after) {
+            (LOCK, _) => may_be_locked(after),
+            (XCHG_BYTE | XCHG, [..TWO_REGISTERS, ..]) => previous != ESCAPE,
+            (byte, [next, ..]) => byte == PAUSE[0] && *next == PAUSE[1],
+            _ => false,
+        };
+        if is_atomic {
             return true;
         }
-        previous = pair[0];
+        previous = *first;
+        rest = after;
     }
     false
+}
+
+/// Returns whether some code has a `lock`, an `xchg` or a `pause`. Most code that [`may_be_atomic`]
+/// has none, and reusing one instruction spares an unoptimized decoder much work.
+fn has_atomic(code: &[u8]) -> bool {
+    let mut decoder = Decoder::new(64, code, DecoderOptions::NONE);
+    let mut instruction = Instruction::default();
+    while decoder.can_decode() {
+        decoder.decode_out(&mut instruction);
+        if instruction.has_lock_prefix()
+            || matches!(instruction.mnemonic(), Mnemonic::Xchg | Mnemonic::Pause)
+        {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns whether some code begins with an instruction that allows the prefix `lock`, which is one
+/// that updates memory. That byte is far more often a displacement, as in `[rbp-16]`.
+fn may_be_locked(mut code: &[u8]) -> bool {
+    // Skip the prefixes for segments, sizes, registers and lock elision.
+    while let [0x26 | 0x2e | 0x36 | 0x3e | 0x40..=0x4f | 0x64..=0x67 | 0xf2 | 0xf3, rest @ ..] =
+        code
+    {
+        code = rest;
+    }
+    match code {
+        // `add`, `or`, `adc`, `sbb`, `and`, `sub` and `xor`, from a register.
+        [opcode @ ..0x38, ..TWO_REGISTERS, ..] if opcode % 8 < 2 => true,
+        // The same from a constant, `xchg`, `not`, `neg`, `inc` and `dec`.
+        [0x80..=0x83 | XCHG_BYTE | XCHG | 0xf6 | 0xf7 | 0xfe | 0xff, ..TWO_REGISTERS, ..] => true,
+        // `bts`, `cmpxchg`, `btr`, `btc`, `xadd` and `cmpxchg16b`.
+        [0x0f, 0xab | 0xb0 | 0xb1 | 0xb3 | 0xba | 0xbb | 0xc0 | 0xc1 | 0xc7, ..] => true,
+        _ => false,
+    }
 }
 
 /// Returns what an instruction does to an atomic. `named` is the access that the enclosing
@@ -204,6 +248,18 @@ mod tests {
     fn offsets(parts: &[&[u8]], symbol: &str) -> Vec<(u64, Access)> {
         let sites = sites_in(&parts.concat(), 0, symbol.as_bytes());
         sites.iter().map(|site| (site.address, site.access)).collect()
+    }
+
+    #[test]
+    fn the_filter_passes_each_locked_instruction_that_the_decoder_knows() {
+        for prefix in [&[][..], &[0x48], &[0x66], &[0x64, 0x41], &[0xf2]] {
+            for [first, second] in (0..=u16::MAX).map(u16::to_be_bytes) {
+                let code =
+                    [&[LOCK], prefix, &[first, second, 0x0f, 0, 0, 0, 0, 0, 0, 0, 0]].concat();
+                let is_valid = !Decoder::new(64, &code, DecoderOptions::NONE).decode().is_invalid();
+                assert!(!is_valid || may_be_atomic(&code), "{code:02x?}");
+            }
+        }
     }
 
     #[test]

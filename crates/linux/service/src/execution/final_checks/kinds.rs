@@ -6,6 +6,9 @@
 //!
 //! A server that is lost or has left is not asked. A kind that then works nowhere may need that
 //! server, as a write to all replicas does, so it leaves only a doubt.
+//!
+//! A case's first run gives up after a few attempts. Only a failure that runs without faults do not
+//! explain gets a second, *patient* run, which retries for the whole time limit.
 
 use super::{BRIEF, Checks};
 use crate::evidence::Fact;
@@ -128,6 +131,7 @@ impl SharedRun {
         for node in nodes {
             self.act_on_machine(node, MachineAction::Restart);
         }
+        // What survives a restart is data, such as a stock that has run out, and no leak.
         if self.works_within(WELL).await { Exhaustion::Leak } else { Exhaustion::Normal }
     }
 
@@ -160,10 +164,8 @@ impl SharedRun {
             return;
         }
 
-        let mut variants = Checks::of(&self.state()).variants(kind);
-        if !is_patient {
-            variants.truncate(BRIEF_VARIANTS);
-        }
+        let most = if is_patient { usize::MAX } else { BRIEF_VARIANTS };
+        let variants = Checks::of(&self.state()).variants(kind, most);
 
         let mut wait = FIRST_WAIT;
         loop {
@@ -264,8 +266,9 @@ impl Checks<'_> {
         kinds
     }
 
-    /// Returns the distinct operations of a kind: the case's, and then the strategy's.
-    fn variants(&self, kind: &Kind) -> Vec<Data> {
+    /// Returns at most `most` distinct operations of a kind: the case's, and then the strategy's,
+    /// which are slow to draw.
+    fn variants(&self, kind: &Kind, most: usize) -> Vec<Data> {
         let own = self.input.calls().iter().map(|call| call.op.clone());
         let drawn = self.clients.workload.iter().flat_map(|workload| workload.sample());
 
@@ -273,6 +276,9 @@ impl Checks<'_> {
         for op in own.chain(drawn) {
             if !variants.contains(&op) && shape(&self.show(&op)) == kind.shape {
                 variants.push(op);
+            }
+            if variants.len() == most {
+                break;
             }
         }
         variants

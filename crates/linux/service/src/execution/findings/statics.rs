@@ -16,6 +16,8 @@ use std::path::Path;
 
 /// The dependencies whose statics exist for a test to read or to set: metrics and failpoints.
 const WATCHED_DEPENDENCIES: [&str; 2] = ["prometheus", "fail"];
+/// The packages that depend on the rest of the harness.
+const HARNESS_ROOTS: [&str; 2] = ["service", "test-runner"];
 
 /// The parts of a `Cargo.lock` that show which packages are local.
 #[derive(Deserialize)]
@@ -26,7 +28,30 @@ struct Lock {
 #[derive(Deserialize)]
 struct LockedPackage {
     name: String,
+    version: String,
     source: Option<String>,
+    /// Each entry is a name, followed by a version if the name is ambiguous.
+    #[serde(default)]
+    dependencies: Vec<String>,
+}
+
+impl Lock {
+    /// Returns the names of the packages that come from no registry, except Tribunal's own, which
+    /// are among those if a test depends on a clone. Searching their code would delay every test.
+    fn user_packages(mut self) -> Vec<String> {
+        self.package.retain(|package| package.source.is_none());
+
+        let mut pending = Vec::from(HARNESS_ROOTS.map(str::to_owned));
+        while let Some(entry) = pending.pop() {
+            let name = entry.split(' ').next().unwrap_or_default();
+            let is_named = |package: &mut LockedPackage| {
+                package.name == name && package.version == env!("CARGO_PKG_VERSION")
+            };
+            let removed = self.package.extract_if(.., is_named);
+            pending.extend(removed.flat_map(|package| package.dependencies));
+        }
+        self.package.into_iter().map(|package| package.name).collect()
+    }
 }
 
 /// Tells the kernel which statics to share in a test whose body these functions run.
@@ -68,8 +93,7 @@ fn user_crates(test: &str, package: &Path) -> Result<Vec<String>, String> {
         let text = std::fs::read_to_string(&path).map_err(|error| unreadable(error.to_string()))?;
         let lock: Lock = toml::from_str(&text).map_err(|error| unreadable(error.to_string()))?;
 
-        let local = lock.package.into_iter().filter(|package| package.source.is_none());
-        names.extend(local.map(|package| package.name.replace('-', "_")));
+        names.extend(lock.user_packages().iter().map(|name| name.replace('-', "_")));
     }
     Ok(names)
 }
