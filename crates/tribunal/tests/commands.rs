@@ -187,7 +187,7 @@ impl KeyValue for Files {
 fn play_test(subject: &str, package: &'static str) {
     let test = Attribute {
         seeds: 50,
-        calls: 4,
+        calls: Some(4),
         deadline_s: 300,
         faults: "crash",
         ..Attribute::new(NAME, package, BodyKind::Trial)

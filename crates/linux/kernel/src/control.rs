@@ -51,7 +51,7 @@ pub use sockets::{
 };
 pub use threads::{
     Preempted, clear_schedule, has_deadlocked, is_idle, preemptions, set_schedule, survey,
-    watch_for_deadlock,
+    system_calls, watch_for_deadlock,
 };
 pub use triggers::{
     arm, arm_cue, arm_packet, disarm, disarm_scripted, disarm_stop, is_outlasting_caller,

@@ -13,8 +13,6 @@ use std::time::Duration;
 pub(crate) const REPORT_TIME: Duration = Duration::from_secs(60);
 /// The maximum time limit of a case, as a multiple of the deadline.
 pub(crate) const MAX_DEADLINES: u32 = 10;
-/// The reason why a run that [`Course::Scheduled`] limits has no verdict.
-pub(crate) const CUT_SHORT: &str = "the run was cut short";
 /// A case's wall-clock time limit is `Limits::deadline` for each period of this length in which it
 /// injects faults, measured in virtual time.
 const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
@@ -24,10 +22,15 @@ const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
 pub(crate) struct Job {
     pub(crate) case: ServiceCase,
     pub(crate) test: Arc<Test>,
+    /// Whether the run follows the case, or a scheduler chooses its calls and faults.
     pub(crate) course: Course,
+    /// How the run differs from the case's first, if it is a rerun.
     pub(crate) attempt: Attempt,
+    /// How much of its trace the run returns.
     pub(crate) detail: Detail,
+    /// The limit on real time, or `None` under a debugger.
     pub(crate) deadline: Option<Duration>,
+    /// The snapshots that the run may start from and should leave.
     pub(crate) snapshots: Option<Snapshots>,
 }
 
@@ -67,17 +70,19 @@ impl Job {
         let case = request.case.clone();
         let attempt = request.attempt.clone();
 
-        let deadlines = match course {
+        let multiplier = if attempt.patience != Patience::None {
             // A rerun with other waits may cover minutes of virtual time.
-            _ if attempt.patience != Patience::None => MAX_DEADLINES.into(),
+            MAX_DEADLINES.into()
+        } else if let Course::Scheduled(..) = course {
             // The scheduler decides the case's length during the run. If that run times out, the
             // case runs again as a planned one.
-            Course::Scheduled(..) => 1,
+            1
+        } else {
             // More of the service's timers fire during a long fault period.
-            _ => case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs(),
+            case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs()
         };
-        let deadlines = deadlines.clamp(1, MAX_DEADLINES.into()) as u32;
-        let deadline = request.deadline.saturating_mul(deadlines);
+        let multiplier = multiplier.clamp(1, MAX_DEADLINES.into()) as u32;
+        let deadline = request.deadline.saturating_mul(multiplier);
 
         // Allow extra time to collect stacks, because a timeout would make the failure look flaky.
         let extra = if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };

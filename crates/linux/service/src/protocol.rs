@@ -102,8 +102,8 @@ pub(crate) struct Attempt {
 pub(crate) enum Patience {
     #[default]
     None,
-    /// The final command starts after the case's extra wait. A Rust test's final checks take all
-    /// their time.
+    /// The final command starts after the case's extra wait. A Rust test's heal and final checks
+    /// take all their time.
     Waits,
     /// See [`Run::Prompt`](crate::judging::Run::Prompt).
     Hurries,
@@ -135,6 +135,10 @@ pub(crate) struct Ran {
     pub(crate) struck: Vec<String>,
     /// Whether a power loss has discarded or torn a write.
     pub(crate) has_lost_writes: bool,
+    /// Whether `Trial::heal` has waited less than it would with [`Patience::Waits`].
+    pub(crate) has_hurried: bool,
+    /// Whether the scheduler has reached its limit on decisions, which ends the run.
+    pub(crate) is_cut_short: bool,
     pub(crate) exchanges: Vec<Exchange>,
     /// See `Annotations::horizon`.
     pub(crate) horizon: Option<u64>,
@@ -178,6 +182,8 @@ impl From<Outcome> for Ran {
             log: Vec::new(),
             struck: Vec::new(),
             has_lost_writes: false,
+            has_hurried: false,
+            is_cut_short: false,
             exchanges: Vec::new(),
             horizon: None,
             record: Record::default(),

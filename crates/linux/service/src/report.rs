@@ -21,6 +21,7 @@ mod notes;
 mod probes;
 mod races;
 mod serial;
+mod sites;
 mod tried;
 mod untested;
 mod warnings;

@@ -245,11 +245,6 @@ impl Test {
 
 /// The behaviors that depend on the kind of workload.
 impl Test {
-    /// Returns whether Tribunal's own driver is the test's body, as it is for a system.
-    pub(crate) fn has_driver(&self) -> bool {
-        self.policy().source == Source::File
-    }
-
     /// Returns whether the machines start without faults, and report when they are ready.
     pub(crate) fn awaits_startup(&self) -> bool {
         self.policy().awaits_startup

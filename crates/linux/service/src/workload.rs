@@ -235,8 +235,13 @@ impl Workload {
     /// that unblocks the others, such as an unlock.
     pub(crate) fn sample(&self) -> Vec<Data> {
         const DRAWS: usize = 64;
-        let (strategy, runner) = ((self.ops)(), &mut TestRunner::deterministic());
-        (0..DRAWS).filter_map(|_| Some(strategy.new_tree(runner).ok()?.current())).collect()
+        self.draw(&mut TestRunner::deterministic(), DRAWS)
+    }
+
+    /// Draws up to `count` operations from its strategy.
+    pub(crate) fn draw(&self, runner: &mut TestRunner, count: usize) -> Vec<Data> {
+        let strategy = (self.ops)();
+        (0..count).filter_map(|_| Some(strategy.new_tree(runner).ok()?.current())).collect()
     }
 
     /// Adds clients, and the strategy for their operations.

@@ -163,10 +163,10 @@ fn set_up(service: &mut Service, system: &System, chosen: Option<Faults>) -> Res
         return command::set_up(service, chosen.or(file.faults));
     }
 
-    service.calls = match &file.workload {
+    service.calls = Some(match &file.workload {
         Some(workload) => workload.clients() * workload.operations(file),
         None => file.calls.map_or(MAELSTROM_CALLS, |calls| calls.0),
-    };
+    });
     service.faults = chosen.unwrap_or(file.all_faults());
     if chosen.is_none() {
         service.imply_replacements();

@@ -34,9 +34,9 @@ use syn::{Error, ExprArray, FnArg, ItemFn, LitBool, LitInt, LitStr, parse_macro_
 /// | option | default | meaning |
 /// |---|---|---|
 /// | `seeds = 500` | 200 | the number of cases |
-/// | `calls = 50` | 20 | the most operations in a case |
+/// | `calls = 50` | 40, or 20 with programs | the most operations in a case |
 /// | `faults = "crash,partition"` | `"default"`, or none without clients | the kinds of faults, which `FaultKind` lists, or `"none"` |
-/// | `fault_period = "30s"` | usually 2 s; some faults last up to a minute | the longest period of faults. Set it if your timeouts are longer |
+/// | `fault_period = "30s"` | usually 2 s; some faults last up to a minute | the longest period of faults. Set it if your timeouts are longer. It turns off quiet gaps |
 /// | `call_timeout = "5s"` | usually 1 s, and up to 10 s | how long a client waits for an answer |
 /// | `startup_time = "10s"` | none | how long calls and `heal` wait for a node that is slow to start |
 /// | `finish_timeout = "1h"` | 15 minutes | how long the test may run after the faults. A plain test has no limit |
@@ -97,7 +97,7 @@ const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore
                      disk, posix, io_errors, name_server, available_during, flavor, \
                      worker_threads, start_paused, shared_statics or features";
 /// The options that take a number.
-const NUMBERS: [&str; 3] = ["seeds", "calls", "deadline_s"];
+const NUMBERS: [&str; 2] = ["seeds", "deadline_s"];
 const LISTS: [&str; 4] = ["marks", "shared_statics", "allow_unchecked", "unsimulated"];
 const SWITCHES: [&str; 4] = ["shrink", "allow_caught_panics", "io_errors", "name_server"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
@@ -131,6 +131,10 @@ impl Arguments {
             self.faults = Some(string("crash,partition")?);
         } else if meta.path.is_ident("features") {
             string("a,b")?;
+        } else if meta.path.is_ident("calls") {
+            let calls = number()?;
+            calls.base10_parse::<u16>()?;
+            self.options.extend(quote!(options.calls = ::core::option::Option::Some(#calls);));
         } else if meta.path.is_ident("shrink_runs") {
             let runs: u64 = number()?.base10_parse()?;
             self.options.extend(quote!(options.shrink_runs = ::core::option::Option::Some(#runs);));

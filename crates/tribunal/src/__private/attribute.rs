@@ -18,7 +18,7 @@ pub struct Attribute {
     pub repros: &'static str,
     pub body: BodyKind,
     pub seeds: u64,
-    pub calls: u16,
+    pub calls: Option<u16>,
     pub deadline_s: u64,
     pub faults: &'static str,
     /// Whether the test expects a violation.
@@ -53,7 +53,7 @@ impl Attribute {
             repros: "tests/repros",
             body,
             seeds: 200,
-            calls: 20,
+            calls: None,
             deadline_s: 20,
             faults: "",
             violated: false,

@@ -45,7 +45,7 @@ fn test_by_default<T: Judgement + 'static>(
     manifest: &'static str,
     function: fn() -> T,
 ) {
-    let attribute = Attribute { calls: 1, ..Attribute::new(name, manifest, BodyKind::Plain) };
+    let attribute = Attribute { calls: Some(1), ..Attribute::new(name, manifest, BodyKind::Plain) };
     test_runner::conclude(run_function(&attribute, function));
 }
 

@@ -91,7 +91,7 @@ async fn pool(trial: Trial, leaks: bool, always_leaks: bool) -> Verdict {
     Verdict::Holds
 }
 
-reports!(several_clients_leave_before_their_requests, {seeds: 100, calls: 24, faults: ""}, {},
+reports!(several_clients_leave_before_their_requests, {seeds: 100, calls: Some(24), faults: ""}, {},
     |trial| pool(trial, true, false), ["VIOLATED   no recovery"]);
 
 reports!(a_pool_that_runs_dry_without_faults_fails, {faults: "none"}, {},

@@ -158,11 +158,15 @@ async fn scripted(trial: Trial) -> Vec<(&'static str, Vec<&'static str>)> {
     operations.collect()
 }
 
+/// Some of those operations always fail without a reply, which looks like a stuck server.
+const NO_SERVER: &[&str] = &["recovery"];
+
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn an_operation_fails_only_if_every_attempt_does() {
     let test = named("service::duplicates::an_operation_fails_only_if_every_attempt_does");
-    let test = Attribute { faults: "duplicate_request,retry", seeds: 30, calls: 20, ..test };
+    let test = Attribute { faults: "duplicate_request,retry", seeds: 30, calls: Some(20), ..test };
+    let test = Attribute { allow_unchecked: NO_SERVER, ..test };
     let text = told(&test, async |trial: Trial| {
         for (outcome, ends) in scripted(trial).await {
             match outcome {
@@ -179,7 +183,8 @@ fn an_operation_fails_only_if_every_attempt_does() {
 /// Asserts that some case has an operation with the `wanted` outcome and ends of attempts. The
 /// trial reports such an operation as a violation, which stops the search.
 fn occurs(name: &'static str, faults: &'static str, wanted: (&str, [&str; 2])) {
-    let test = Attribute { faults, seeds: 200, calls: 20, ..named(name) };
+    let test = Attribute { faults, seeds: 200, calls: Some(20), ..named(name) };
+    let test = Attribute { allow_unchecked: NO_SERVER, ..test };
     let text = failure(&test, async |trial: Trial| {
         let operations = scripted(trial).await;
         match operations.iter().any(|(outcome, ends)| *outcome == wanted.0 && *ends == wanted.1) {

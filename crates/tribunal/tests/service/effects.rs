@@ -40,7 +40,7 @@ macro_rules! takes_effect {
         fn $kind() {
             let name = concat!(module_path!(), "::", stringify!($kind));
             let kind = stringify!($kind);
-            let test = Attribute { seeds: 20, calls: 20, faults: kind, ..named(name) };
+            let test = Attribute { seeds: 20, calls: Some(20), faults: kind, ..named(name) };
             let report = run_trial(&test, logs).expect("it holds");
             let hits = [18, 19, 20].map(|cases| format!("hit a call: {kind} {cases}/"));
             assert!(hits.iter().any(|hit| report.contains(hit)), "{report}");
@@ -79,7 +79,7 @@ fn overflow(depth: u64) -> u64 {
 fn a_scheduled_case_that_kills_its_process_is_a_failure() {
     let name = "service::effects::a_scheduled_case_that_kills_its_process_is_a_failure";
     let report =
-        failure(&Attribute { calls: 20, faults: "restart", ..named(name) }, async |trial| {
+        failure(&Attribute { calls: Some(20), faults: "restart", ..named(name) }, async |trial| {
             let machine = trial.node("server");
             let folder = machine.folder();
             machine.serve(move |address| fragile(address, folder.clone()));

@@ -53,7 +53,7 @@ async fn a_connection_lasts_until_an_outcome_is_unknown(trial: Trial) {
 fn hundreds_of_operations_shrink_to_those_that_matter() {
     let name = concat!(module_path!(), "::hundreds_of_operations_shrink_to_those_that_matter");
     let test =
-        Attribute { calls: 300, faults: "none", violated: true, shrink: true, ..named(name) };
+        Attribute { calls: Some(300), faults: "none", violated: true, shrink: true, ..named(name) };
     let report = run_trial(&test, async |trial| {
         let history = run(&trial, 4).await;
         let has = |number| history.operations().iter().any(|operation| *operation.op == number);

@@ -22,6 +22,7 @@ mod common;
 mod containers;
 mod contention;
 mod defaults;
+mod depth;
 mod drift;
 mod duplicates;
 mod edits;
@@ -76,7 +77,7 @@ fn named(name: &'static str) -> Attribute {
     explorer::verbosity::enable();
     Attribute {
         seeds: 40,
-        calls: 10,
+        calls: Some(10),
         deadline_s: 300,
         faults: "crash,pause",
         repros: REPROS,

@@ -40,7 +40,7 @@ reports!(correct_locking_holds, {faults: "pause,crash"}, {},
 
 reports!(
     #[ignore = "slow"]
-    clients_are_preempted_too, {faults: "pause", shrink: true, calls: 1}, {},
+    clients_are_preempted_too, {faults: "pause", shrink: true, calls: Some(1)}, {},
     async |trial: Trial| {
         trial.node("server").serve(super::count);
         trial.clients(1, asks, async |_, _| {

@@ -290,7 +290,7 @@ reports!(a_call_sees_its_node_and_ends_with_it, {seeds: 10, faults: "none"}, {},
     ["HOLDS"]);
 
 // A restart can come while the node's first thread is preempted.
-reports!(a_restarted_node_takes_calls_again, {seeds: 150, calls: 24, faults: "restart,crash_loop"}, {},
+reports!(a_restarted_node_takes_calls_again, {seeds: 150, calls: Some(24), faults: "restart,crash_loop"}, {},
     async |trial: Trial| {
         // Only the node uses this, although a client passes it the code.
         static HANDLED: AtomicU32 = AtomicU32::new(0);

@@ -20,6 +20,13 @@ pub fn clear_schedule(machine: Id) -> bool {
         != Schedule::default()
 }
 
+/// Returns the number of system calls so far, which is a measure of the simulation's work.
+pub fn system_calls() -> u64 {
+    with_kernel(|kernel| {
+        kernel.scheduler.threads.iter().map(|thread| u64::from(thread.calls)).sum()
+    })
+}
+
 /// A preemption that has happened.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Preempted {

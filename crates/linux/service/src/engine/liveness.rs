@@ -52,8 +52,21 @@ const LEAK_NOTE: &str = "the same happens after many operations without any faul
     and a restart cures it, so the service leaks something";
 
 impl Processes {
+    /// Returns the final result of a Rust test's case. It fails only if it has had the whole wait
+    /// after its heal, because a correct service may still be backing off until then.
+    pub(super) fn run_body(&self, request: &Request) -> Ran {
+        let ran = self.run_once(request.clone());
+        if ran.outcome.verdict.holds() || !ran.has_hurried {
+            return self.check_liveness(request, ran);
+        }
+
+        let mut patient = request.clone();
+        patient.attempt.patience = Patience::Waits;
+        self.check_liveness(&patient, self.run_once(patient.clone()))
+    }
+
     /// Returns the final result of a Rust test's case, given its first run.
-    pub(super) fn check_liveness(&self, request: &Request, mut ran: Ran) -> Ran {
+    fn check_liveness(&self, request: &Request, mut ran: Ran) -> Ran {
         let mut attempt = request.attempt.clone();
         let mut facts = Vec::new();
 

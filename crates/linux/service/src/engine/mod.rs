@@ -25,6 +25,7 @@ use crate::execution;
 use crate::job::{Job, REPORT_TIME};
 use crate::protocol::{Attempt, Course, Detail, Opening, Patience, Prepared, Shown};
 use crate::scenario::races::Plan;
+use crate::scenario::sites::SiteSweep;
 use crate::scenario::{self, FirstRun};
 use crate::test::{Recovery, Source, Test};
 use crate::trial::{Body, Trial};
@@ -47,7 +48,7 @@ pub use crate::scenario::Service;
 
 /// A case may take this many times as long as the *first run*, which runs the test's body without
 /// faults to learn what it declares. A case needs longer, because its machines restart.
-const FIRST_RUNS_PER_CASE: u64 = 8;
+const FIRST_RUNS_PER_CASE: u32 = 8;
 /// The leading bytes of a binary that [`build_id`] hashes. They include the linker's build id.
 const BINARY_HEAD_LEN: usize = 4096;
 
@@ -104,7 +105,7 @@ pub fn start(
     service.first_run.marks.extend(preparation.marks);
 
     if service.test.times.adapts_deadline {
-        let needed = Duration::from_secs(FIRST_RUNS_PER_CASE * began.elapsed().as_secs());
+        let needed = Duration::from_secs((FIRST_RUNS_PER_CASE * began.elapsed()).as_secs());
         limits.deadline = limits.deadline.max(needed);
     }
     for group in &mut service.groups {
@@ -129,6 +130,13 @@ pub fn start(
         let engine = engine.clone();
         let survey = move |case: &_| engine.run_cold(case, Detail::Data).insight.survey;
         service.plan = Some(Plan::new(survey));
+    } else if service.workload.clients > 0 && test.policy().has_sites_and_gaps {
+        let engine = engine.clone();
+        let trace = move |case: &_| {
+            let ran = engine.run_cold(case, Detail::Data);
+            ran.outcome.verdict.holds().then_some(ran.insight)
+        };
+        service.sites = Some(SiteSweep::new(trace));
     }
     Ok((service, engine))
 }

@@ -25,7 +25,7 @@ use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::execution::masked;
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots, exact};
-use crate::scenario::{ServiceCase, scenes, starts, sweep};
+use crate::scenario::{ServiceCase, scenes, sites, starts, sweep};
 use crate::test::{Recovery, Test};
 use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
@@ -286,7 +286,8 @@ impl Processes {
             pools,
             ledger: service.ledger.clone(),
             shares_starts: service.shares_starts(),
-            usual_start: starts::usual(service).filter(|_| service.test.has_sweep()),
+            usual_start: starts::usual(service)
+                .filter(|_| service.test.has_sweep() || service.test.policy().has_sites_and_gaps),
             idle_limit: service.idle_limit,
             source: super::source_of(&service.test),
             has_programs: service.runs_programs.into(),
@@ -490,9 +491,7 @@ impl Processes {
     pub(super) fn run(&self, request: Request) -> Ran {
         let mut ran = match (self.judge.as_deref(), self.test.policy().recovery) {
             (Some(judge), _) => self.run_judged(judge, &request),
-            (None, Recovery::FinalChecks) => {
-                self.check_liveness(&request, self.run_once(request.clone()))
-            }
+            (None, Recovery::FinalChecks) => self.run_body(&request),
             (None, Recovery::Phase | Recovery::FinalExits) => {
                 self.check_recovery(&request, self.run_once(request.clone()))
             }
@@ -504,6 +503,7 @@ impl Processes {
             add_sweep_facts(&request.case, &mut ran);
             describe_faults(&request.case, &mut ran);
         }
+        ran.evidence.facts.extend(sites::site_hit(&request.case, ran.struck.len()));
         if let Some(message) = message_of(&mut ran.outcome.verdict) {
             *message += &suspects(&ran.evidence.facts);
             // A judge writes its message outside any run, and may quote the test's commands.

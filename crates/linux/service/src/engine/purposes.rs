@@ -8,13 +8,11 @@ use super::build_id;
 use super::inputs::{self, LINKER_CACHE};
 use super::processes::{Processes, hash_bytes};
 use crate::evidence::Fact;
-use crate::job::CUT_SHORT;
 use crate::narration::Annotations;
 use crate::protocol::{Attempt, Course, Detail, Disk, Ran, Request};
 use crate::scenario::event::RunData;
 use crate::scenario::{ServiceCase, anchors};
 use crate::test::Source;
-use checkers::Verdict;
 use explorer::Outcome;
 use explorer::simulator::{Brief, Checking, Purpose, RunResult, Scheduled, Snapshots};
 use std::collections::{BTreeMap, BTreeSet};
@@ -200,7 +198,7 @@ impl Processes {
                 // The process has died again.
                 None => untried.end = untried.end.min(decisions),
                 // The run has reached its own end this time, so its verdict counts.
-                Some(all) if ran.outcome.verdict != Verdict::Unknown(CUT_SHORT.into()) => {
+                Some(all) if !ran.is_cut_short || ran.outcome.verdict.is_violated() => {
                     return Some((all, ran.into()));
                 }
                 Some(first) => {

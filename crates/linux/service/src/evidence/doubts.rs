@@ -177,7 +177,7 @@ impl Fact {
             | SingleStepped | Breakpoints { .. } | Planned | BreakpointsRanOut | OpaqueCode
             | Scene(_) | Sent { .. } | Failover(_) | Replaced | Removed | CalmRuns { .. }
             | CalmRefusal(_) | Replicates(_) | Varied { .. } | Variation(_) | Invariant { .. }
-            | CalmLastingRefusal(_) | Http(_) => return None,
+            | CalmLastingRefusal(_) | Http(_) | Site(_) | SiteHit(_) | QuietGap(_) => return None,
         };
         Some(Doubt { name: name.to_owned(), text, settlement })
     }

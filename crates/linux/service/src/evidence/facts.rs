@@ -246,6 +246,12 @@ pub enum Fact {
     },
     /// A connection has carried HTTP or TLS.
     Http(HttpLink),
+    /// A run without faults has reached this [call site](crate::scenario::sites).
+    Site(String),
+    /// The case's fault has hit this call site.
+    SiteHit(String),
+    /// The clients made no call for this many seconds.
+    QuietGap(u64),
 }
 
 /// A way in which the cases of a Rust test differ, besides their faults and their settings.
@@ -363,6 +369,8 @@ impl Fact {
             | UnexplainedError(Refusal { function: text, .. })
             | CalmRefusal(Refusal { function: text, .. })
             | Unreplaced(text)
+            | Site(text)
+            | SiteHit(text)
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery
@@ -403,6 +411,7 @@ impl Fact {
             | Varied { .. }
             | Variation(_)
             | Failover(_)
+            | QuietGap(_)
             | Replaced
             | Removed
             | Digests { .. }

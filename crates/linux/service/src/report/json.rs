@@ -34,6 +34,8 @@ impl Searched<'_> {
         json!({
             "limits": self.all_limits(),
             "failovers": { "cases": cases, "longest_ms": longest_ms },
+            "sites": self.sites_json(),
+            "longest_gap_s": self.longest_gap_s(),
             "members": self.members_json(),
             "digests": self.compared_digests(),
             "uncounted": self.uncounted_json(),

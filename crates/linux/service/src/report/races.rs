@@ -8,7 +8,7 @@ use crate::evidence::Fact;
 use crate::evidence::rules::Searched;
 use crate::execution;
 use crate::kinds::UNTESTED_RACES;
-use crate::scenario::races::{Coverage, HITS};
+use crate::scenario::races::Coverage;
 use explorer::trace::plural;
 use explorer::{Field, field};
 use serde_json::{Value, json};
@@ -44,8 +44,7 @@ impl Searched<'_> {
             let places = plural(places as usize, "place");
             let mut line = field!("races", "{cases} had breakpoints, at up to {places}");
             if let cut_short @ 1.. = self.totals.cases(&Fact::BreakpointsRanOut) {
-                line.text +=
-                    &format!(" · {cut_short} used up their {HITS} hits, and then ran freely");
+                line.text += &format!(" · {cut_short} used up their hits, and then ran freely");
             }
             lines.push(line);
         }

@@ -22,7 +22,7 @@ pub(crate) fn aims(fault: &Fault) -> bool {
 /// Returns whether a case is a failover run, if it is scheduled.
 pub(crate) fn is_failover_run(case: &ServiceCase, test: &Test) -> bool {
     let is_rare = mix(KEY, case.seed.0).is_multiple_of(RARE_ONE_IN);
-    if test.has_driver() {
+    if !test.policy().runs_many_cases {
         // Without `servers`, client programs choose their own servers, so their failed calls do not
         // show which machine is out.
         return test.servers().is_some() && !is_rare;

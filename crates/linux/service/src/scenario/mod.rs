@@ -15,6 +15,7 @@ pub(crate) mod races;
 pub(crate) mod roles;
 pub mod scenes;
 pub(crate) mod shrink;
+pub(crate) mod sites;
 pub(crate) mod solo_cases;
 mod space;
 mod spared;
@@ -44,6 +45,11 @@ use world::{Case, FaultKind, Faults, Seed};
 
 /// The default limit on the runs that shrink a failure in a test with programs.
 const SHRINK_RUNS: u64 = 150;
+/// The most calls in a random case, unless the test sets `calls`.
+const CALLS: u16 = 20;
+/// The same for the other cases of in-process nodes. A bug that needs several faults in order also
+/// needs calls between them, so twice the calls find more than twice the bugs.
+const LONG_CALLS: u16 = 40;
 /// The scheduler needs this many calls for one round of faults.
 const MIN_SCHEDULED_CALLS: u16 = 4;
 
@@ -113,8 +119,8 @@ pub struct Service {
     pub faults: Faults,
     /// Descriptions of what the faults cannot reach, for the report.
     pub gaps: Vec<String>,
-    /// The maximum number of calls in a case.
-    pub calls: u16,
+    /// The maximum number of calls in a case, if the test sets one.
+    pub calls: Option<u16>,
     /// The verdict that the search should reach.
     pub expected: Expected,
     /// Whether a node is started with `Machine::run`.
@@ -128,6 +134,8 @@ pub struct Service {
     pub sweep: Option<Box<dyn sweep::Sweep>>,
     /// The planned schedules that a test without machines mixes with its random cases.
     pub(crate) plan: Option<races::Plan>,
+    /// The planned faults that a Rust test with clients mixes with its random cases.
+    pub(crate) sites: Option<sites::SiteSweep>,
 }
 
 /// The results of the run that precedes all cases. Only it runs the machines' setup commands.
@@ -156,6 +164,35 @@ impl Service {
     /// Returns how long the body may run after the faults and the calls have ended.
     fn finish_timeout(&self) -> Duration {
         self.test.times.finish_timeout.unwrap_or(timing::FINISH_TIMEOUT)
+    }
+
+    /// Returns the maximum number of calls in a random case.
+    fn random_calls(&self) -> u16 {
+        self.calls.unwrap_or(CALLS)
+    }
+
+    /// Returns the maximum number of calls in any case. A program's calls cost too much for more.
+    pub(crate) fn most_calls(&self) -> u16 {
+        self.calls.unwrap_or(if self.runs_programs { CALLS } else { LONG_CALLS })
+    }
+
+    /// Returns whether most cases should be scheduled. The bugs of replicas need several faults in
+    /// order, which a random case seldom has.
+    pub(crate) fn favors_scheduler(&self) -> bool {
+        self.test.servers().is_some() || self.can_take_out_replicas()
+    }
+
+    /// Returns whether some in-process nodes are replicas, and allow one of the scheduler's faults.
+    fn can_take_out_replicas(&self) -> bool {
+        let allows_outage =
+            |group: &Group| !self.faults_on(&group.name).only(AIMED_KINDS).is_empty();
+        let mut replicated = self.groups.iter().filter(|group| *group.count.end() > 1);
+        !self.runs_programs && replicated.any(allows_outage)
+    }
+
+    /// Returns whether a new case must get nothing that would keep the scheduler from taking it.
+    fn reserves_for_scheduler(&self, case: &ServiceCase) -> bool {
+        explorer::is_scheduled(case.seed) && self.can_take_out_replicas()
     }
 
     fn group(&self, Name(name): &Name) -> Option<&Group> {
@@ -209,20 +246,23 @@ impl Service {
         vary::draw(case, self);
     }
 
-    /// Returns the seed of the planned case at this index of a search, or else its index among the
-    /// random ones.
-    pub(crate) fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
+    /// Returns the seed of the planned case at this index of a campaign, or else its index among
+    /// the random ones.
+    pub(crate) fn planned_seed(&self, campaign: u64, index: u64) -> Result<Seed, u64> {
         match (&self.sweep, &self.plan) {
             (Some(sweep), _) => sweep.seed(self, index),
             (_, Some(plan)) => plan.seed(self, index),
-            _ => Err(index),
+            _ => self.site_seed(campaign, index),
         }
     }
 
     /// Returns the case of a planned seed.
     pub(crate) fn planned_case(&self, seed: Seed) -> Option<ServiceCase> {
-        let planned = self.plan.as_ref().and_then(|plan| plan.case(self, seed));
-        planned.or_else(|| self.sweep.as_ref()?.case(self, seed))
+        match (&self.sweep, &self.plan) {
+            (Some(sweep), _) => sweep.case(self, seed),
+            (_, Some(plan)) => plan.case(self, seed),
+            _ => self.site_case(seed),
+        }
     }
 
     /// Returns each setting that differs from its default, with the case in which it is reset.
@@ -251,7 +291,8 @@ impl Service {
     pub(crate) fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
         let is_program = self.test.has_client_programs();
         let has_aim = !brief.kinds.only(AIMED_KINDS).is_empty()
-            || is_program && timing::races_idle_timers(case);
+            || is_program && timing::races_idle_timers(case)
+            || timing::has_quiet_gaps(case, &self.test);
         // Unpaced clients would not wait for the scheduler's calls.
         let is_unpaced = is_program && case.settings.unpaced;
 
@@ -262,6 +303,8 @@ impl Service {
             && !is_unpaced
             // The scheduler would replace the hang-ups by its own faults.
             && !Variation::EarlyHangUp.is_in(case)
+            // It would also spread out the calls that a busy node needs to get together.
+            && (!Variation::BusyNode.is_in(case) || self.reserves_for_scheduler(case))
             && (aims_own || (has_aim && !faults::are_alone(case)))
     }
 

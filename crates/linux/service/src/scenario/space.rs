@@ -30,7 +30,7 @@ impl CaseSpace for Service {
         Shape {
             nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
             clients: self.workload.clients.max(1),
-            calls: self.calls,
+            calls: self.random_calls(),
             faults: if self.has_only_tester() {
                 Faults::NONE
             } else {

@@ -17,7 +17,7 @@ pub use crate::evidence::CaseResult;
 
 use super::config::{Config, Name};
 use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
-use super::{Service, ServiceCase, programs, races, starts};
+use super::{Service, ServiceCase, programs, races, sites, starts};
 use crate::evidence::{Fact, Totals};
 use crate::test::Test;
 use explorer::Data;
@@ -147,7 +147,10 @@ pub(crate) fn has(case: &ServiceCase) -> bool {
 /// Returns the seed with which a case runs. Every swept case runs with the seed of the runs that
 /// it was planned from, because other random numbers could lead to other steps.
 pub(crate) fn run_seed(case: &ServiceCase) -> Seed {
-    if has(case) { seed_at(0) } else { races::run_seed(case.seed).unwrap_or(case.seed) }
+    if has(case) {
+        return seed_at(0);
+    }
+    races::run_seed(case.seed).or(sites::run_seed(case.seed)).unwrap_or(case.seed)
 }
 
 /// Returns the event at which a swept case has its fault or hold.

@@ -37,6 +37,8 @@ const ADDED_SECONDS: [u64; 8] = [4, 4, 6, 6, 12, 12, 20, 40];
 const EARLY_FAULTS_ONE_IN: u64 = 4;
 /// In one of this many cases, the scheduler aims at idle connections.
 const IDLE_RACES_ONE_IN: u64 = 3;
+/// One in this many scheduled cases of a Rust test has quiet gaps.
+const QUIET_ONE_IN: u64 = 6;
 
 /// Randomly varies a case's timing, except for durations that the test's options fix.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
@@ -90,6 +92,13 @@ pub(crate) fn races_idle_timers(case: &ServiceCase) -> bool {
     mix(KEY, case.seed.0).is_multiple_of(IDLE_RACES_ONE_IN)
 }
 
+/// Returns whether the scheduler leaves the machines of this case idle for long. A test's own
+/// `fault_period` is a limit on its time.
+pub(crate) fn has_quiet_gaps(case: &ServiceCase, test: &Test) -> bool {
+    let allows_gaps = test.policy().has_sites_and_gaps && test.times.fault_period.is_none();
+    allows_gaps && mix(!KEY, case.seed.0).is_multiple_of(QUIET_ONE_IN)
+}
+
 /// Returns when the calls can begin, after the test has started its clients.
 pub fn setup_time(Service { test, setup, .. }: &Service) -> Duration {
     if test.awaits_startup() {
@@ -121,17 +130,23 @@ pub(super) fn fit_to_script(case: &mut ServiceCase, length: Duration) {
 /// Outages may overlap or follow each other closely, so they usually count as one. With `servers`,
 /// a case has many in turn and waits for answers between them, so only the longest counts.
 pub(crate) fn recovery_time(case: &ServiceCase, test: &Test) -> Duration {
+    let shortest = shortest_recovery_time(case);
+    if test.servers().is_some() {
+        return shortest;
+    }
+    shortest.max(time_since_first_outage(case).saturating_sub(FAULT_PERIOD))
+}
+
+/// Like [`recovery_time`], if every retry has succeeded between two outages.
+pub(crate) fn shortest_recovery_time(case: &ServiceCase) -> Duration {
     let stalls = case.faults.iter().filter_map(|fault| match fault.kind {
         Kind::StalledSync { lasts, .. } => Some(lasts.min(case.heal_at)),
         _ => None,
     });
     let longest_stall = stalls.max().unwrap_or_default();
 
-    let mut outage = time_since_first_outage(case);
-    if test.servers().is_some() {
-        let lengths = case.faults.iter().filter_map(lasts);
-        outage = outage.min(lengths.max().unwrap_or_default());
-    }
+    let longest = case.faults.iter().filter_map(lasts).max().unwrap_or_default();
+    let outage = longest.min(time_since_first_outage(case));
     outage.max(longest_stall).saturating_sub(FAULT_PERIOD)
 }
 
@@ -144,6 +159,13 @@ fn time_since_first_outage(case: &ServiceCase) -> Duration {
         }
         Place::Effect { .. } => Some(Duration::ZERO),
         _ => start(fault),
+    };
+    // A fault that counts system calls from another fault cannot precede that one.
+    let earliest = |fault: &Fault| match fault.place {
+        Place::Effect { origin: Some(Origin::Fault(id)), .. } => {
+            earliest(case.faults.iter().find(|origin| origin.id == id)?)
+        }
+        _ => earliest(fault),
     };
     let first = lasting.filter_map(earliest).min().unwrap_or(case.heal_at);
     case.heal_at.saturating_sub(first)

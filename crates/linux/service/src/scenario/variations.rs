@@ -52,28 +52,34 @@ impl Variation {
 
 /// Draws the variations of a new case, whose calls and faults have been chosen.
 pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
-    if service.test.has_driver() || service.has_only_tester() {
+    if !service.test.policy().hosts_closures || service.has_only_tester() {
         return;
     }
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
-    let has_closures = service.first_run.facts.contains(&Fact::Closure);
+    draw_flavor(case, service);
 
-    // A node builds its runtime as it starts, so cases that share a start must also share the
-    // runtime's flavor.
-    let start_seed = starts::of(case).and_then(|start| start.seed).unwrap_or(case.seed.0);
-    let may_choose_flavor =
-        has_closures && !service.test.has_flavor() && !service.test.multi_thread();
-    let multi_thread = may_choose_flavor && Rng::new(mix(start_seed, !KEY)).below(2) == 0;
-    case.settings.multi_thread = multi_thread;
-
-    if rng.below(BUSY_ONE_IN) == 0 && has_closures {
-        make_busy(case, service);
+    if rng.below(BUSY_ONE_IN) == 0 && service.first_run.facts.contains(&Fact::Closure) {
+        make_busy(case, service, rng);
+    }
+    if service.reserves_for_scheduler(case) {
+        return;
     }
     if rng.below(HANG_UPS_ONE_IN) == 0 && service.faults.has(FaultKind::ClientCrash) {
         add_hang_ups(case, rng);
     } else if rng.below(SILENT_CLIENTS_ONE_IN) == 0 {
         add_silent_clients(case, service, rng);
     }
+}
+
+/// Gives the nodes of half of the cases the multi-thread runtime, unless the test chooses.
+pub(super) fn draw_flavor(case: &mut ServiceCase, service: &Service) {
+    let has_closures = service.first_run.facts.contains(&Fact::Closure);
+    let may_choose = has_closures && !service.test.has_flavor() && !service.test.multi_thread();
+
+    // A node builds its runtime as it starts, so cases that share a start must also share the
+    // runtime's flavor.
+    let start_seed = starts::of(case).and_then(|start| start.seed).unwrap_or(case.seed.0);
+    case.settings.multi_thread = may_choose && Rng::new(mix(start_seed, !KEY)).below(2) == 0;
 }
 
 /// Closes the connections of some calls between the connect and the request. A server that leaks
@@ -95,12 +101,16 @@ fn add_silent_clients(case: &mut ServiceCase, service: &Service, rng: &mut Rng) 
 }
 
 /// Makes each machine that may be paused busy, and lets the calls arrive in bursts.
-fn make_busy(case: &mut ServiceCase, service: &Service) {
+fn make_busy(case: &mut ServiceCase, service: &Service, rng: &mut Rng) {
     for Config { name, choices, .. } in &mut case.nodes {
         choices.busy = service.can_hit(name, FaultKind::Pause);
     }
     if Variation::BusyNode.is_in(case) {
         make_bursts(case);
+        // Only requests with the same delay arrive together. Others overlap if a handler waits.
+        if rng.below(2) == 0 {
+            case.network.slowest = case.network.fastest;
+        }
     }
 }
 

@@ -30,7 +30,8 @@ impl Simulator for Trials<'_> {
             has_unstable_events: true,
             cost: if self.service.runs_programs { Cost::VeryHigh } else { Cost::High },
             snapshots: self.engine.snapshots(),
-            favors_scheduler: self.service.test.servers().is_some(),
+            favors_scheduler: self.service.favors_scheduler(),
+            scheduled_calls: Some(self.service.most_calls()),
             shrink_runs: self.service.shrink_runs(),
             ..Properties::HEAP
         }
@@ -49,8 +50,8 @@ impl Simulator for Trials<'_> {
         *case = erase(&varied);
     }
 
-    fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
-        self.service.planned_seed(index)
+    fn planned_seed(&self, campaign: u64, index: u64) -> Result<Seed, u64> {
+        self.service.planned_seed(campaign, index)
     }
 
     fn planned_case(&self, seed: Seed) -> Option<AnyCase> {
@@ -64,7 +65,9 @@ impl Simulator for Trials<'_> {
 
     fn count(&self, case: Counted<'_>, data: &dyn Any) {
         let evidence = data.downcast_ref::<RunData>().map(|data| data.evidence.clone());
-        self.service.ledger.add(case, evidence.unwrap_or_default());
+        let mut evidence = evidence.unwrap_or_default();
+        evidence.facts.extend(self.service.sites_found(case.seed));
+        self.service.ledger.add(case, evidence);
     }
 
     fn blame_snapshots(&self, case: &AnyCase) -> bool {

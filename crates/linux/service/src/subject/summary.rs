@@ -159,6 +159,7 @@ impl Trials<'_> {
 
         if report.findings.is_empty() {
             lines.extend(planned.sweep.map(|size| searched.swept(size)));
+            lines.extend(searched.reach());
             lines.extend(searched.races(planned.schedules));
             lines.extend(searched.checked());
             if self.service.shares_starts() && report.cases < RERUN_EVERY {

@@ -36,6 +36,11 @@ pub(crate) struct Policy {
     pub(crate) has_fixed_script: bool,
     /// Whether clients pick their own servers, unless the test has `servers`.
     pub(crate) clients_pick_servers: bool,
+    /// Whether the search sweeps call sites, and leaves quiet gaps. A system has a sweep of its
+    /// own, and long outages.
+    pub(crate) has_sites_and_gaps: bool,
+    /// Whether a search runs so many cases that a small share is enough for a special kind.
+    pub(crate) runs_many_cases: bool,
     /// Whether the nodes relay the clients' messages. Neither a partition nor any other fault of a
     /// connection can then affect a client.
     pub(crate) relays_clients: bool,
@@ -90,6 +95,8 @@ const RUST: Policy = Policy {
     sets_sdk_variables: false,
     has_fixed_script: false,
     clients_pick_servers: false,
+    has_sites_and_gaps: true,
+    runs_many_cases: true,
     relays_clients: false,
     trace: TraceStyle {
         names_faults: false,
@@ -115,6 +122,8 @@ const PROGRAMS: Policy = Policy {
     sets_sdk_variables: true,
     has_fixed_script: true,
     clients_pick_servers: true,
+    has_sites_and_gaps: false,
+    runs_many_cases: false,
     relays_clients: false,
     trace: TraceStyle {
         names_faults: true,

@@ -9,6 +9,7 @@ pub use super::protocol::{Erased, Protocol};
 pub use super::space::{CaseSpace, DrawOp, Format};
 pub use super::text::to_toml;
 pub use crate::run::brief::{Brief, Scheduled};
+pub use crate::run::op_traits::OpTraits;
 pub use crate::run::result::{Checking, RunResult};
 pub use crate::run::watch::{Purpose, Watch};
 
@@ -43,11 +44,11 @@ pub trait Simulator: Sync {
     /// Changes a random case in ways that a [`Shape`] cannot express.
     fn vary(&self, _case: &mut AnyCase) {}
 
-    /// Returns the seed of a search's case at `index`, if that case is *planned* instead of random.
+    /// Returns the seed of a campaign's case at `index`, if that case is planned instead of random.
     ///
     /// # Errors
     /// Otherwise returns its index among the unplanned cases.
-    fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
+    fn planned_seed(&self, _campaign: u64, index: u64) -> Result<Seed, u64> {
         Err(index)
     }
 
@@ -135,6 +136,8 @@ pub struct Properties {
     pub snapshots: Snapshots,
     /// Whether three in four of a search's cases should be scheduled, instead of half.
     pub favors_scheduler: bool,
+    /// The most calls in a case that it schedules, if that differs from [`Shape::calls`].
+    pub scheduled_calls: Option<u16>,
     /// How many cases to run in parallel, or `None` for one per core.
     pub jobs: Option<NonZero<usize>>,
     /// The most runs with which a search's failure is shrunk, if they are limited.
@@ -154,6 +157,7 @@ impl Properties {
         cost: Cost::Low,
         snapshots: Snapshots::None,
         favors_scheduler: false,
+        scheduled_calls: None,
         jobs: None,
         shrink_runs: None,
         terms: &[],

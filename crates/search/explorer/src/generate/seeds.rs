@@ -4,6 +4,7 @@
 //! operations, and the last 7 distinguish the cases that share the pool. On an engine with
 //! snapshots, every seed has that layout below the tag, so that it also identifies a batch.
 
+use crate::run::op_traits::hash;
 use node::mix;
 use world::Seed;
 
@@ -18,7 +19,7 @@ const TAG_MASK: u64 = 0xffff << 48;
 
 /// Hashes a scenario's name into the default number from which its search's seeds derive.
 pub fn campaign_of(name: &str) -> u64 {
-    name.bytes().fold(0x7472_6962_756e_616c, |hash, byte| mix(hash, byte.into()))
+    hash(name)
 }
 
 /// Returns the seed of the random case with this index in a search.

@@ -8,6 +8,7 @@ pub(crate) mod focus;
 pub mod logs;
 pub mod look;
 pub mod measure;
+pub(crate) mod op_traits;
 pub(crate) mod outcome;
 pub(crate) mod panic;
 pub(crate) mod pending;

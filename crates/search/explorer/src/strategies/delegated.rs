@@ -22,7 +22,7 @@ pub(super) fn run(
     let narrow = CaseOptions { max_calls: Some(1), ..space.narrow.clone() };
     let mut case = from_seed(runner, seed, &narrow);
     let template = case.calls.pop()?;
-    let calls = space.shape.calls;
+    let calls = runner.properties.scheduled_calls.unwrap_or(space.shape.calls);
     // The inverted seed keeps these choices independent of those for the random case.
     let choices = &mut SeededChoices::new(!seed.0);
     let (ops, first_read) = pool.updates_and_reads(space, &case.nodes, calls.into(), choices);

@@ -50,7 +50,7 @@ impl Strategy {
     pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, mut index: u64) -> Seed {
         let skips_prefix = self != Self::Random && runner.has_costly_runs();
         if skips_prefix {
-            match runner.simulator.planned_seed(index) {
+            match runner.simulator.planned_seed(campaign, index) {
                 Ok(planned) => return planned,
                 Err(among_others) => index = among_others.saturating_add(RANDOM_PREFIX),
             }

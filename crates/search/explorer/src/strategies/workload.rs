@@ -3,63 +3,17 @@
 //! them from the scenario's proptest strategy, and selects among them by their `Debug` text.
 //!
 //! A *pool* holds the drawn operations. An operation's *variant* stands for its type, such as
-//! `Put`, and its *key* for the object that it touches. Both are hashes: see [`Traits`].
+//! `Put`, and its *key* for the object that it touches. Both are hashes: see [`OpTraits`].
 
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp};
-use crate::generate::seeds::campaign_of as hash;
 use crate::generate::{Choices, SeededChoices, unfitted_ops};
+use crate::run::op_traits::OpTraits;
 use std::collections::BTreeMap;
-
-/// The features of an operation that can be inferred from its `Debug` text.
-#[derive(Clone, Copy, PartialEq, Debug)]
-struct Traits {
-    /// A hash of the text without its numbers and strings.
-    variant: u64,
-    /// A hash of its first number or string, which is most often its key.
-    key: Option<u64>,
-    /// The count of its numbers and strings. Reads tend to have the fewest.
-    values: usize,
-}
-
-impl Traits {
-    /// Splits a text into its values, which are numbers and strings, and the frame around them. For
-    /// example, `Put(7, "a")` has two values, the frame `Put(, )` and the key `7`.
-    fn of(text: &str) -> Self {
-        let mut rest = text;
-        let mut frame = String::new();
-        let mut key = None;
-        let mut values = 0;
-
-        while let Some(start) = rest.find(|c: char| c == '"' || c == '-' || c.is_ascii_digit()) {
-            frame.push_str(&rest[..start]);
-            let (value, after) = split_value(&rest[start..]);
-            // A node's id, such as `n2`, is not a key.
-            let is_node =
-                frame.strip_suffix('n').is_some_and(|start| !start.ends_with(char::is_alphabetic));
-            if values == 0 && !is_node {
-                key = Some(hash(value));
-            }
-            rest = after;
-            values += 1;
-        }
-        frame.push_str(rest);
-        Self { variant: hash(&frame), key, values }
-    }
-}
-
-/// Splits off the number or the quoted string with which `text` starts.
-fn split_value(text: &str) -> (&str, &str) {
-    let tail_length = match text.split_at(1) {
-        ("\"", string) => string.find('"').map(|quote| quote + 1),
-        (_, number) => number.find(|c: char| !c.is_ascii_digit()),
-    };
-    text.split_at(tail_length.map_or(text.len(), |length| length + 1))
-}
 
 /// Operations to select from. Many cases share one pool, because drawing it is slow.
 pub(super) struct Pool {
-    ops: Vec<(AnyOp, Traits)>,
+    ops: Vec<(AnyOp, OpTraits)>,
     /// Each variant, with the number of its operations.
     variants: Vec<(u64, usize)>,
     /// The variant of each operation that looks like a read. A variant can appear more than once.
@@ -119,6 +73,8 @@ impl Stock<'_> {
 
 /// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
 const POOL_PER_CALL: usize = 12;
+/// A favored kind of update is drawn about this many times as often as all others together.
+const FAVORED_WEIGHT: usize = 5;
 
 /// The pool of the last scheduled case, with the seed from which it was drawn.
 #[derive(Default)]
@@ -141,7 +97,7 @@ impl CachedPool {
 impl Pool {
     /// Draws a pool of `size` operations. `size` must be at least 1.
     pub(super) fn new(space: &Space<'_>, size: usize, c: &mut SeededChoices) -> Self {
-        let describe = |op: AnyOp| (op.clone(), Traits::of(&space.scenario.op_text(&op)));
+        let describe = |op: AnyOp| (op.clone(), OpTraits::of(&space.scenario.op_text(&op)));
         let ops: Vec<_> = unfitted_ops(space.scenario, size, c).into_iter().map(describe).collect();
         let all = || ops.iter().map(|(_, traits)| traits);
 
@@ -206,10 +162,18 @@ impl Pool {
             return (unfitted_ops(space.scenario, calls, c), calls);
         }
         let variants = self.variants.iter().map(|(variant, _)| *variant);
-        let updates: Vec<u64> = variants.filter(|variant| !self.reads.contains(variant)).collect();
+        let mut updates: Vec<u64> =
+            variants.filter(|variant| !self.reads.contains(variant)).collect();
         let keys = Keys::draw(c);
         if updates.is_empty() || c.below(4) == 0 {
             return (self.take(space, nodes, keys, &vec![None; calls], c), calls);
+        }
+
+        // One kind of update may hide what another has lost, as a put does after an append. So in
+        // half of the cases, one kind is far more common than the others.
+        if c.below(2) == 0 {
+            let favored = c.pick(&updates);
+            updates.extend(vec![favored; FAVORED_WEIGHT * updates.len()]);
         }
 
         // The engine chooses the mix of updates and reads, so supply enough of each for three
@@ -284,36 +248,5 @@ fn replace_ops(space: &Space<'_>, case: &mut AnyCase, ops: Vec<AnyOp>) {
     }
     if !space.scenario.valid(case) {
         case.calls = before;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Traits;
-
-    #[test]
-    fn the_first_value_is_the_key_and_no_value_changes_the_variant() {
-        let [put, other_value, other_key, get] = [
-            r#"Put { key: "größe", value: Some(-1) }"#,
-            r#"Put { key: "größe", value: Some(20) }"#,
-            r#"Put { key: "鍵", value: Some(3) }"#,
-            r#"Get { key: "größe" }"#,
-        ]
-        .map(Traits::of);
-        assert_eq!(put, other_value);
-        assert!(put.variant == other_key.variant && put.key != other_key.key);
-        assert!(put.variant != get.variant && put.key == get.key);
-        assert_eq!((put.values, get.values), (2, 1));
-        assert_eq!(Traits::of("Read(k7)").key, Traits::of("Write(k7, 1)").key);
-    }
-
-    #[test]
-    fn some_operations_have_no_key() {
-        for text in ["Acquire", "Remove(n2)", ""] {
-            assert_eq!(Traits::of(text).key, None, "{text}");
-        }
-        for unfinished in ["\"", "Say(\"é", "-", "7"] {
-            assert_eq!(Traits::of(unfinished).values, 1, "{unfinished}");
-        }
     }
 }

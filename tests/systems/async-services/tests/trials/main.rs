@@ -37,7 +37,7 @@ pub(crate) use trial;
 /// Returns the attribute of a test that saves its cases in `repros`.
 fn named(name: &'static str, repros: &'static str) -> Attribute {
     Attribute {
-        calls: 12,
+        calls: Some(12),
         deadline_s: 300,
         faults: "default",
         repros,

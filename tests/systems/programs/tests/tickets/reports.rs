@@ -20,7 +20,7 @@ const SCRATCH: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/programs");
 pub fn test(name: &'static str) -> Attribute {
     Attribute {
         seeds: 20,
-        calls: 10,
+        calls: Some(10),
         deadline_s: 300,
         faults: "crash",
         repros: SCRATCH,

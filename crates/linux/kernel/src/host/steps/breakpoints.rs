@@ -112,6 +112,17 @@ fn charge(simulation: &mut Locked, cost: u32) {
     }
 }
 
+/// Deducts a hit from the budgets of the other machines. They share the breakpoints, so one
+/// without work would otherwise keep them set, and the others would pay for a signal at each.
+fn charge_others(simulation: &mut Locked) {
+    let own = simulation.machine();
+    for (index, machine) in simulation.kernel.machines.iter_mut().enumerate() {
+        if index != own.0 && machine.live_breakpoints().is_some() {
+            machine.watched.spent += 1;
+        }
+    }
+}
+
 /// Finds the executable's sites, and prepares their stubs and their handler.
 fn load() -> Option<Mutex<Code>> {
     let binary = Binary::open(&std::fs::File::open("/proc/self/exe").ok()?, Owner::Harness)?;
@@ -222,6 +233,7 @@ fn before_site(mut simulation: Locked, context: &ucontext_t) -> Option<usize> {
     }
 
     simulation.kernel.reach_site(current(), hit);
+    charge_others(&mut simulation);
     loop {
         let logged = simulation.kernel.log.len();
         if !simulation.kernel.preempt_before_site(current()) {

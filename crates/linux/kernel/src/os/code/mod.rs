@@ -34,8 +34,8 @@ use table::Table;
 
 /// The name prefixes of the functions at whose atomics no thread is preempted: those that start
 /// threads, print and panic, and the schedulers of Go and tokio. They would have most of the hits
-/// of every test.
-const TRUSTED: [&str; 7] = [
+/// of every test. A task that meets a preempted waker also polls it without pause.
+const TRUSTED: [&str; 8] = [
     "std::thread::",
     "std::io::stdio::",
     "std::panicking::",
@@ -43,6 +43,7 @@ const TRUSTED: [&str; 7] = [
     "runtime.",
     "runtime/",
     "tokio::runtime::",
+    "tokio::sync::task::atomic_waker::",
 ];
 /// The functions of std and tokio that call a closure of the code under test. An optimized build
 /// inlines the closure into them, so they count as tested code, whatever the other lists say.

@@ -12,8 +12,9 @@ use crate::execution::state::faults::Adversary;
 use crate::execution::state::machine::Machine;
 use crate::execution::state::topology::Topology;
 use crate::execution::state::{SharedRun, State};
-use crate::scenario::timing::recovery_time;
-use crate::test::Test;
+use crate::protocol::Patience;
+use crate::scenario::timing::{recovery_time, shortest_recovery_time};
+use crate::test::{Recovery, Test};
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -47,11 +48,9 @@ impl SharedRun {
         self.until(|state| is_calm(&state.faults, &state.topology)).await;
 
         let ready_at = {
-            let State { input, topology, faults, .. } = &*self.state();
-            let case = input.case_as_run(&faults.plan);
-            let case = if awaits_backoff { case } else { None };
-            let retried_at = case.map(|case| case.heal_at + recovery_time(&case, &input.test));
-            let started_at = topology.machines().map(|machine| machine.ready_at).max();
+            let mut state = self.state();
+            let retried_at = if awaits_backoff { state.end_of_backoff() } else { None };
+            let started_at = state.topology.machines().map(|machine| machine.ready_at).max();
             retried_at.map(nanos).max(started_at)
         };
         self.recover_until(ready_at.unwrap_or(0)).await;
@@ -81,6 +80,25 @@ impl SharedRun {
             }
             self.recover_until(stable_at).await;
         }
+    }
+}
+
+impl State {
+    /// Returns the time by which the retries that the case's faults have delayed should have come.
+    ///
+    /// After many short outages, that wait would cost as much as the rest of the run, and only
+    /// serves to excuse a failure. So a Rust test first waits less, and runs again if it fails.
+    fn end_of_backoff(&mut self) -> Option<Duration> {
+        let case = self.input.case_as_run(&self.faults.plan)?;
+        let full = recovery_time(&case, &self.input.test);
+        let may_rerun = self.input.test.policy().recovery == Recovery::FinalChecks;
+        if !may_rerun || self.binding.patience() != Patience::None {
+            return Some(case.heal_at + full);
+        }
+
+        let shortest = shortest_recovery_time(&case);
+        self.binding.has_hurried |= shortest < full;
+        Some(case.heal_at + shortest)
     }
 }
 

@@ -100,6 +100,8 @@ pub(super) fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> R
         log: std::mem::take(&mut state.driven.log),
         struck,
         has_lost_writes,
+        has_hurried: state.binding.has_hurried,
+        is_cut_short: state.binding.is_cut_short,
         exchanges,
         horizon: None,
         record,

@@ -82,6 +82,15 @@ impl Scheduler {
         self.add_call(role, client, to).await
     }
 
+    /// Adds a call, unless it would have to wait for a client.
+    pub(super) async fn call_if_free(&mut self, role: Role, to: NodeId) {
+        let mut clients = 0..self.latest.len();
+        let free = clients.find(|client| self.is_free(&self.shared.state(), *client));
+        if let Some(client) = free.filter(|_| self.calls_left > 0 && self.servers.contains(&to)) {
+            self.add_call(role, client, to).await;
+        }
+    }
+
     pub(super) fn client(&self, client: usize) -> NodeId {
         NodeId((self.nodes.len() + client) as u16)
     }

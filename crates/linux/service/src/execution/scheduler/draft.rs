@@ -3,19 +3,20 @@
 //! The *draft* has what the scheduler takes from the random case: its operations, its bounds and
 //! its period of faults. A *failover run* is a scheduled run that takes each machine out in turn.
 
+use super::quiet::LONGEST_GAPS;
 use super::{KEY, MILLISECOND, odds};
 use crate::execution::state::State;
 use crate::execution::state::faults::Adversary;
 use crate::execution::state::input::Decisions;
 use crate::execution::state::order::{Draft, FailoverBounds};
 use crate::scenario::starts::is_wrong_clock;
-use crate::scenario::{ServiceCase, failover_runs};
+use crate::scenario::{ServiceCase, failover_runs, timing};
 use crate::test::Test;
 use explorer::Data;
 use explorer::simulator::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
 use std::time::Duration;
-use world::{Call, Fault, Faults};
+use world::{Call, Fault, FaultKind, Faults};
 
 /// The longest period of faults, unless the test sets one.
 const FAULT_PERIOD: Duration = Duration::from_secs(20);
@@ -24,6 +25,8 @@ const FAULT_PERIOD: Duration = Duration::from_secs(20);
 const FAILOVER_WAIT: Duration = Duration::from_secs(60);
 /// A failover run has time for this many such waits, unless the test sets that period.
 const WAITS_PER_RUN: u32 = 3;
+/// The faults that make a clock's error grow with time.
+const DRIFTS: Faults = Faults::of(&[FaultKind::Rate, FaultKind::WallDrift]);
 
 impl Draft {
     /// Takes the operations out of a case, and removes all generic faults but wrong clocks.
@@ -50,8 +53,15 @@ impl Draft {
         let usual =
             if failover_run.is_some() { WAITS_PER_RUN * FAILOVER_WAIT } else { FAULT_PERIOD };
         let period = test.times.fault_period.unwrap_or(usual);
-        case.heal_at += period;
-        case.end_at += period;
+        // A clock with a wrong rate would be off by minutes after a gap, which no test expects.
+        let has_quiet_gaps = timing::has_quiet_gaps(case, test);
+        let mut length = period;
+        if has_quiet_gaps {
+            case.faults.retain(|fault| !DRIFTS.has(fault.kind.kind()));
+            length += LONGEST_GAPS;
+        }
+        case.heal_at += length;
+        case.end_at += length;
 
         Self {
             bounds,
@@ -60,6 +70,7 @@ impl Draft {
             servers: test.servers().map(str::to_owned),
             failover_run,
             period,
+            has_quiet_gaps,
             idle_limit,
             decisions_left,
             unlisted_faults: None,

@@ -121,7 +121,12 @@ impl Scheduler {
     }
 
     pub(super) fn is_available(&self, state: &State, node: NodeId) -> bool {
-        state.is_up(node) && self.outages.iter().all(|outage| !outage.nodes.contains(&node))
+        state.is_up(node) && !self.is_out(node)
+    }
+
+    /// Returns whether an outage has a node, which may still be starting otherwise.
+    pub(super) fn is_out(&self, node: NodeId) -> bool {
+        self.outages.iter().any(|outage| outage.nodes.contains(&node))
     }
 
     pub(super) fn available(&self) -> Vec<NodeId> {
@@ -137,7 +142,12 @@ impl Scheduler {
 
     /// Returns a fault that takes a node out until the heal.
     pub(super) fn outage(&mut self, kind: FaultKind, node: NodeId) -> Kind {
-        let lasts = Duration::from_nanos(self.limit);
+        self.outage_until(kind, node, self.limit)
+    }
+
+    /// Returns a fault that takes a node out at least until the time `end`.
+    pub(super) fn outage_until(&mut self, kind: FaultKind, node: NodeId, end: u64) -> Kind {
+        let lasts = Duration::from_nanos(end);
         match kind {
             FaultKind::Cut => {
                 let visitor = self.visitor();
@@ -146,7 +156,12 @@ impl Scheduler {
                     1 => Direction::OutOf,
                     _ => Direction::Both,
                 };
-                Kind::Cut { nodes: [node].into_iter().chain(visitor).collect(), direction, lasts }
+                // A burst at the victim needs more than one client.
+                let sides = match self.chance_if_any(self.style.burst) {
+                    true => Sides { cut_off: vec![node], bridges: self.clients() },
+                    false => Sides::of(&Vec::from_iter([node].into_iter().chain(visitor))),
+                };
+                Kind::Cut { nodes: sides.list(), direction, lasts }
             }
             FaultKind::PowerLoss if self.chance(odds::TOTAL_POWER_LOSS) => {
                 let nodes = self.nodes.iter().copied().filter(|node| self.can_hit(*node, kind));
@@ -294,12 +309,18 @@ impl Scheduler {
         self.add(Place::Message(address), Kind::Delay { by: Duration::from_nanos(by) }).await;
     }
 
-    /// Ends the outages that `is_due` selects, and waits until their nodes are probably ready.
-    pub(super) async fn recover(&mut self, is_due: impl Fn(&Outage) -> bool) {
+    /// Ends the outages that `is_due` selects, and returns them.
+    pub(super) async fn end_outages(&mut self, is_due: impl Fn(&Outage) -> bool) -> Vec<Outage> {
         let outages: Vec<_> = self.outages.extract_if(.., |outage| is_due(outage)).collect();
         for outage in &outages {
             self.decide(|state| outage.end(state)).await;
         }
+        outages
+    }
+
+    /// Ends the outages that `is_due` selects, and waits until their nodes are probably ready.
+    pub(super) async fn recover(&mut self, is_due: impl Fn(&Outage) -> bool) {
+        let outages = self.end_outages(is_due).await;
 
         let mut time = 0;
         if outages.iter().any(|outage| !outage.keeps_process()) {

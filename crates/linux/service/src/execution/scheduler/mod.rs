@@ -11,6 +11,7 @@
 //!
 //! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
+//! - `cascade`: rounds in which each fault hits the reaction to the previous one
 //! - `failover_run`: rounds that wait for a failover, however long it takes
 //! - `deposed`: rounds for a leader that does not know that it has been replaced
 //! - `stranded`: the round for an update that reaches only one server
@@ -21,12 +22,14 @@
 //! - `calls`: makes calls, and learns which nodes answer
 //! - `faults`: injects and ends faults
 //! - `idle`: calls that race with the end of an idle connection
+//! - `quiet`: long gaps between calls
 //! - `sample`: what the nodes do for an update, and so where to aim
 //!
 //! All times that are plain integers are in nanoseconds of virtual time.
 
 mod admin;
 mod calls;
+mod cascade;
 mod deposed;
 mod draft;
 mod failover_run;
@@ -34,6 +37,7 @@ mod faults;
 mod idle;
 mod members;
 mod odds;
+mod quiet;
 mod rounds;
 mod sample;
 mod stranded;
@@ -44,7 +48,6 @@ mod tests;
 use super::state::agenda::Due;
 use super::state::order::Draft;
 use super::state::{SharedRun, State};
-use crate::job::CUT_SHORT;
 use crate::scenario::roles::{self, CallRole};
 use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;
@@ -95,6 +98,8 @@ struct Scheduler {
     servers: Vec<NodeId>,
     /// The longest network delay without a fault.
     latency: u64,
+    /// The mean of those delays.
+    mean_latency: u64,
     /// The duration of a sync.
     sync: u64,
     /// The time of the latest decision.
@@ -142,10 +147,13 @@ impl Scheduler {
         let relapse_one_in = odds::RELAPSE_ONE_IN * if draft.quota.is_some() { 1 } else { 2 };
         let nodes = Vec::from_iter((0..case.nodes.len() as u16).map(NodeId));
         let names = case.nodes.iter().map(|node| &node.name);
-        let style = match draft.failover_run {
+        let mut style = match draft.failover_run {
             Some(_) => Style::of_failover_run(&mut rng, draft.bounds.kinds),
             None => Style::draw(&mut rng, draft.bounds.kinds, nodes.len()),
         };
+        if draft.failover_run.is_none() && shared.test().policy().runs_many_cases {
+            style.add_bursts_and_cascades(&mut rng);
+        }
 
         Self {
             style,
@@ -159,6 +167,7 @@ impl Scheduler {
                 .map_or_else(|| nodes.clone(), |group| roles::members(names, group)),
             nodes,
             latency: nanos(case.network.slowest),
+            mean_latency: nanos(case.network.fastest).midpoint(nanos(case.network.slowest)),
             sync: nanos(case.sync),
             clock: 0,
             limit: nanos(case.heal_at),
@@ -185,6 +194,11 @@ impl Scheduler {
         odds.draw(&mut self.rng)
     }
 
+    /// Like [`Self::chance`], for a step that not every run has.
+    fn chance_if_any(&mut self, odds: Option<Percent>) -> bool {
+        odds.is_some_and(|odds| self.chance(odds))
+    }
+
     fn pick<T: Copy>(&mut self, all: &[T]) -> Option<T> {
         (!all.is_empty()).then(|| crate::kinds::pick(&mut self.rng, all))
     }
@@ -199,7 +213,8 @@ impl Scheduler {
     /// instead, and never returns.
     async fn decide<T>(&mut self, change: impl FnOnce(&mut State) -> T) -> T {
         if self.draft.decisions_left == 0 {
-            self.shared.state().found(Verdict::Unknown(CUT_SHORT.into()));
+            self.shared.state().binding.is_cut_short = true;
+            self.shared.state().found(Verdict::Unknown("the run was cut short".into()));
             std::future::pending::<()>().await;
         }
         self.draft.decisions_left -= 1;

@@ -52,6 +52,14 @@ pub(super) const AWAIT_HELD_MESSAGE: Percent = Percent(50);
 pub(super) const READ_VICTIM_FIRST: Percent = Percent(50);
 /// A call that is meant for a follower goes straight to the leader.
 pub(super) const SKIP_FOLLOWER: Percent = Percent(85);
+/// A call of a burst is a read, which may see an update that is not committed.
+pub(super) const READ_IN_BURST: Percent = Percent(20);
+/// A cascade's fault hits the node that has begun to talk, and not any node.
+pub(super) const STRIKE_INITIATOR: Percent = Percent(70);
+/// That node gets an update first.
+pub(super) const UPDATE_IN_CASCADE: Percent = Percent(40);
+/// A replica is out during a quiet gap.
+pub(super) const OUTAGE_IN_GAP: Percent = Percent(25);
 
 /// A failover run's victim gets stalled syncs or loses data, if the case has that kind of fault.
 pub(super) const DRIVE_FAULT: Percent = Percent(65);

@@ -20,6 +20,8 @@ use world::{Edge, FaultKind, Kind, Origin, Place};
 
 /// The most nodes to read from at the end of the run.
 const READS: usize = 3;
+/// The most calls that overlap in a burst.
+const MAX_BURST: usize = 4;
 
 impl Scheduler {
     /// Makes all decisions of the run.
@@ -37,6 +39,9 @@ impl Scheduler {
         self.reserved = reserve.min(self.calls_left);
         self.calls_left -= self.reserved;
 
+        if self.draft.has_quiet_gaps {
+            self.call_around_gaps().await;
+        }
         match self.failover_run {
             Some(_) => self.fail_each_over().await,
             None => self.play_rounds().await,
@@ -115,6 +120,12 @@ impl Scheduler {
         let Some(kind) = self.pick(&self.kinds_for(victim)) else { return };
         let fault = self.outage(kind, victim);
         let Some(index) = self.strike(victim, fault).await else { return };
+
+        // Only replicas react to each other's outages.
+        let has_replicas = self.shared.state().topology.members(victim).len() > 1;
+        if has_replicas && self.chance_if_any(self.style.cascade) {
+            return self.cascade(index).await;
+        }
 
         // The nodes that have missed the update take over.
         if self.chance(odds::LAGGARDS_RETURN) {
@@ -260,7 +271,9 @@ impl Scheduler {
 
         if aim == Aim::Before {
             let index = self.strike_now(victim, fault).await?;
-            let call = self.call(Role::Update, if is_server { victim } else { to }).await?;
+            let to = if is_server { victim } else { to };
+            self.burst(to).await;
+            let call = self.call(Role::Update, to).await?;
             self.disturb(call).await;
             self.await_answer(call).await;
             return Some(index);
@@ -274,6 +287,7 @@ impl Scheduler {
             self.sleep(head_start).await;
         }
 
+        self.burst(to).await;
         let call = self.call(Role::Update, to).await?;
         let origin = Origin::Call(call.id);
         self.disturb(call).await;
@@ -284,6 +298,16 @@ impl Scheduler {
                 .await;
         }
         self.strike_during(call, to, self.sample, aim, victim, fault).await
+    }
+
+    /// Sometimes starts a few calls without waiting for their answers.
+    async fn burst(&mut self, to: NodeId) {
+        if self.chance_if_any(self.style.burst) {
+            for _ in 1..self.latest.len().min(MAX_BURST) {
+                let role = if self.chance(odds::READ_IN_BURST) { Role::Read } else { Role::Update };
+                self.call(role, to).await;
+            }
+        }
     }
 
     /// Takes the victim out at some moment of a call that is meant for `to`. The `sample` is an
@@ -369,7 +393,7 @@ impl Scheduler {
 
     /// Calls `node`. If that fails and the cluster has a leader, or only one node, retries until a
     /// server answers.
-    async fn serve(&mut self, role: Role, node: NodeId) {
+    pub(super) async fn serve(&mut self, role: Role, node: NodeId) {
         self.await_leader().await;
         // Usually skip a follower, since a correct one would only refuse the call.
         let is_follower = self.has_leader && self.responder != Some(node);
@@ -382,7 +406,7 @@ impl Scheduler {
     }
 
     /// Reads from several nodes, often from the victim first.
-    async fn inspect(&mut self, count: usize) {
+    pub(super) async fn inspect(&mut self, count: usize) {
         let mut nodes = self.available_servers();
         let starts_at_victim = self.victim.is_some() && self.chance(odds::READ_VICTIM_FIRST);
         let mut first = if starts_at_victim { self.victim } else { None };

@@ -45,12 +45,16 @@ pub(super) struct Style {
     pub(super) direct: Percent,
     /// Another update races with it.
     pub(super) race: Percent,
+    /// Further updates overlap it, so that several are in flight or uncommitted.
+    pub(super) burst: Option<Percent>,
     /// One of its messages is held for long.
     pub(super) hold: Percent,
     /// Its client sends it again.
     pub(super) repeat: Percent,
     /// Another node crashes in its reaction to the fault, or the victim in its recovery.
     pub(super) second_crash: Percent,
+    /// Further faults follow, each amid the reaction to the previous one.
+    pub(super) cascade: Option<Percent>,
     /// The other nodes get an update while the victim is out.
     pub(super) failover: Percent,
     /// The victim gets a call while it is out.
@@ -69,6 +73,8 @@ pub(super) struct Style {
     pub(super) loyalty: Percent,
     /// The longest wait for a failover, in milliseconds.
     pub(super) patience: u64,
+    /// Whether the theme lets each leader fall soon.
+    has_short_terms: bool,
 }
 
 impl Style {
@@ -83,6 +89,13 @@ impl Style {
             3 => any.deposed_leaders(rng, allowed),
             _ => any.short_terms(rng, allowed),
         }
+    }
+
+    /// Adds bursts and cascades. They suit a test with many cases, since most of them waste calls.
+    pub(super) fn add_bursts_and_cascades(&mut self, rng: &mut Rng) {
+        let cascades = if self.has_short_terms { [0, 40, 100] } else { [0, 0, 30] };
+        self.burst = Some(pick_odds(rng, &[0, 30, 80]));
+        self.cascade = Some(pick_odds(rng, &cascades));
     }
 
     /// Draws the odds of a failover run's faults. The failover run decides the other steps of its
@@ -115,9 +128,11 @@ impl Style {
             lag: pick_odds(rng, &[0, 30, 60, 90]),
             direct: pick_odds(rng, &[50, 100]),
             race: pick_odds(rng, &[0, 0, 50]),
+            burst: None,
             hold: pick_odds(rng, &[0, 0, 60]),
             repeat: pick_odds(rng, &[0, 30, 80]),
             second_crash: pick_odds(rng, &[0, 0, 50]),
+            cascade: None,
             failover: pick_odds(rng, &[0, 50, 100]),
             visit: pick_odds(rng, &[0, 40, 90]),
             stale_reads: Percent(70),
@@ -127,6 +142,7 @@ impl Style {
             reads: pick(rng, &[1, 2, 3]),
             loyalty: pick_odds(rng, &[0, 80]),
             patience: pick(rng, &[1000, 1500, 1500, 4000]),
+            has_short_terms: false,
         }
     }
 
@@ -195,6 +211,7 @@ impl Style {
             targets: pick(rng, &targets),
             lag: pick_odds(rng, &[0, 0, 40]),
             direct: Percent(100),
+            has_short_terms: true,
             failover: pick_odds(rng, &[0, 0, 50]),
             visit: pick_odds(rng, &[0, 50, 100]),
             stale_reads: Percent(0),

@@ -70,6 +70,10 @@ pub(in crate::execution) struct Binding {
     pub(in crate::execution) draft: Option<Draft>,
     /// Whether a node has lost power, so that the run depends on the case's choice of lost writes.
     pub(in crate::execution) has_lost_power: bool,
+    /// See [`Ran::has_hurried`](crate::protocol::Ran::has_hurried).
+    pub(in crate::execution) has_hurried: bool,
+    /// See [`Ran::is_cut_short`](crate::protocol::Ran::is_cut_short).
+    pub(in crate::execution) is_cut_short: bool,
 }
 
 /// The answers that the body has got. Each is `None` until it has asked.
@@ -239,6 +243,8 @@ pub(in crate::execution) struct Draft {
     pub(in crate::execution) failover_run: Option<FailoverBounds>,
     /// The longest period of faults.
     pub(in crate::execution) period: Duration,
+    /// Whether the machines are left idle for long, besides that period.
+    pub(in crate::execution) has_quiet_gaps: bool,
     /// How long the machines can idle at an acceptable cost, if the clients are programs.
     pub(in crate::execution) idle_limit: Duration,
     /// The number of decisions after which the run ends.

@@ -55,8 +55,11 @@ pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> 
     if kinds.is_empty() || has_others && rng.below(2) == 0 {
         return Vec::new();
     }
+    if kinds == [FaultKind::Reset] && has_others && service.reserves_for_scheduler(case) {
+        return Vec::new();
+    }
     // Among a Rust test's default faults, resets would otherwise get half of all cases.
-    let is_default = kinds == [FaultKind::Reset] && !service.test.has_driver();
+    let is_default = kinds == [FaultKind::Reset] && service.test.policy().runs_many_cases;
     if is_default && has_others && rng.below(2) == 0 {
         return Vec::new();
     }
@@ -112,8 +115,8 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[FaultKind], ser
 
     let members = victims(drawer.case, service, FaultKind::Replace);
     let is_only_kind = service.faults == Faults::NONE.with(FaultKind::Replace);
-    let is_system = service.test.has_driver();
-    let share = if is_system { SYSTEM_REPLACEMENTS } else { RUST_REPLACEMENTS };
+    let runs_many_cases = service.test.policy().runs_many_cases;
+    let share = if runs_many_cases { RUST_REPLACEMENTS } else { SYSTEM_REPLACEMENTS };
     if members.len() > 1 && (is_only_kind || drawer.rng.below(100) < share) {
         let node = pick(&mut drawer.rng, &members);
         drawer.add_kind(node, FaultKind::Replace);

@@ -24,7 +24,11 @@ use world::parts::Stepping;
 const KEY: u64 = u64::from_be_bytes(*b"stepping");
 
 /// The maximum number of hits on one machine in a case. That many take up to 0.1 s.
-pub(crate) const HITS: u32 = 3000;
+const HITS: u32 = 3000;
+/// The budgets of hits for in-process servers. Their clients and runtimes pass ten breakpoints for
+/// each that counts, so `HITS` would cost as much as thirty other cases. A few hundred cover one
+/// burst of requests, and the next bursts would mostly repeat its paths.
+const SERVER_HITS: [u32; 4] = [200, 400, 400, 1000];
 /// The maximum number of single steps in a case. That many take about 0.2 s.
 const STEPS: u32 = 24_000;
 
@@ -65,8 +69,8 @@ impl Odds {
             (true, false) => Self { breakpoints: 3, stepping: 12 },
             (false, true) => Self { breakpoints: 4, stepping: 16 },
             // A runtime's workers nearly always compete, so stepping uses its whole budget.
-            (false, false) if case.settings.multi_thread => Self { breakpoints: 3, stepping: 120 },
-            (false, false) => Self { breakpoints: 8, stepping: 24 },
+            (false, false) if case.settings.multi_thread => Self { breakpoints: 4, stepping: 120 },
+            (false, false) => Self { breakpoints: 12, stepping: 24 },
         }
     }
 }
@@ -84,15 +88,16 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
 
     let odds = Odds::of(case, service);
     let is_scheduled = explorer::is_scheduled(case.seed) && !service.is_solo;
-    // A test with programs has few scheduled cases, so those are reserved for their faults.
-    if !(is_scheduled && service.runs_programs) && rng.below(odds.breakpoints) == 0 {
-        let first_of_burst = bring_calls_together(case, rng);
-        // The scheduler may replace the calls by its own, so its breakpoints wait for none.
-        let since_call = if is_scheduled { None } else { first_of_burst };
+    // The scheduler replaces the calls by its own, so breakpoints could wait for no burst.
+    if !is_scheduled && rng.below(odds.breakpoints) == 0 {
+        let since_call = bring_calls_together(case, rng);
+        let is_cheap = service.runs_programs || service.is_solo;
+        let budget = if is_cheap { HITS } else { pick(rng, &SERVER_HITS) };
         for node in nodes {
-            add_breakpoints(&mut case.nodes[node].choices, since_call, service, rng);
+            let breakpoints = Breakpoints { since_call, budget, ..listed_breakpoints(service) };
+            add_picker(&mut case.nodes[node].choices, breakpoints, service, rng);
         }
-    } else if rng.below(odds.stepping) == 0 {
+    } else if (!is_scheduled || service.runs_programs) && rng.below(odds.stepping) == 0 {
         add_stepping(&mut case.nodes[pick(rng, &nodes)].choices, service, rng);
     }
 }
@@ -117,13 +122,8 @@ fn listed_breakpoints(service: &Service) -> Breakpoints {
     Breakpoints { since_call: None, budget: HITS, spares_first: service.runs_libtest, picker: None }
 }
 
-/// Gives a machine breakpoints with a random picker, from the start of a call or at once.
-fn add_breakpoints(
-    choices: &mut Choices,
-    since_call: Option<u32>,
-    service: &Service,
-    rng: &mut Rng,
-) {
+/// Gives a machine these breakpoints, with a random picker.
+fn add_picker(choices: &mut Choices, breakpoints: Breakpoints, service: &Service, rng: &mut Rng) {
     let seed = rng.below(1 << 16) as u32;
     // PCT never lets time pass, so a server's second request would seldom arrive in time.
     let pct_in_six = if service.is_solo { 4 } else { 1 };
@@ -139,8 +139,7 @@ fn add_breakpoints(
 
     // Other preemptions would spoil PCT's odds, and the shrinker would have to remove them.
     choices.preempt_one_in = None;
-    choices.breakpoints =
-        Some(Breakpoints { since_call, picker: Some(picker), ..listed_breakpoints(service) });
+    choices.breakpoints = Some(Breakpoints { picker: Some(picker), ..breakpoints });
 }
 
 /// Enables single-stepping with random settings. Most settings step through the first stretches of

@@ -3,7 +3,7 @@
 //! The edit may only have moved the race. So the preemptions first move a little, and are then
 //! replaced by those of the test's plan and of random rules.
 
-use super::{KEY, LONG_DELAY_US, SPARSE, USUAL_DELAY_US, add_breakpoints, add_stepping};
+use super::{KEY, LONG_DELAY_US, SPARSE, USUAL_DELAY_US, add_picker, add_stepping};
 use crate::kinds::pick;
 use crate::scenario::config::{Choices, Config, Preemption};
 use crate::scenario::{Service, ServiceCase};
@@ -86,7 +86,7 @@ fn redrawn(case: &ServiceCase, service: &Service, number: u64) -> Neighbor {
         choices.stop_preempting();
 
         if let Some(breakpoints) = old.breakpoints {
-            add_breakpoints(choices, breakpoints.since_call, service, rng);
+            add_picker(choices, breakpoints, service, rng);
         } else if let Some(delay_us) = stepped_delay_us(&old) {
             add_stepping(choices, service, rng);
             // Only long and sparse stops switch the threads of an interpreter.

@@ -5,7 +5,7 @@
 ///
 /// Raise it with each change that can alter how a saved case runs. The old behavior is not kept:
 /// an open case with a lower number that no longer fails has *drifted*, and can be refitted.
-pub const SIMULATION: u32 = 10;
+pub const SIMULATION: u32 = 11;
 
 pub(super) const SERVICE: &str = "service";
 const STORE: &str = "store";
