@@ -43,8 +43,8 @@ const DOWN_MS: [u64; 3] = [0, 200, 1500];
 const CALLS_DURING: [usize; 3] = [0, 1, 3];
 /// The numbers of calls between the fault and the restart.
 const CALLS_AFTER: [usize; 5] = [0, 1, 2, 3, 5];
-/// The most calls after the heal.
-const LAST_CALLS: usize = 8;
+/// The most reads after the heal.
+const LAST_READS: usize = 8;
 /// One in this many cases has no restart.
 const NO_RESTART_ONE_IN: u64 = 6;
 /// One in this many calls is of any kind, where an update or a read would show more.
@@ -253,27 +253,39 @@ impl Builder<'_> {
 
     /// Adds what follows a fault of this length.
     fn follow_up(&mut self, length: Duration, deviation: Deviation) {
+        // Without calls after the restart, a case would check nothing.
+        let reserved = (LAST_READS + 1).min(self.room().div_ceil(2));
+
         let end = self.now + length;
         if length > SPACING {
-            let count = pick(&mut self.rng, &CALLS_DURING);
+            let count = pick(&mut self.rng, &CALLS_DURING).min(self.room() - reserved);
             self.add_calls(count, length / (count as u32 + 1), Wanted::Updates);
         }
         self.now = end;
 
         // The cache that a canceled handler has left stale survives neither updates nor a restart.
-        let ends_here = deviation == Deviation::HangUp && self.rng.below(2) == 0;
-        if !ends_here {
-            let count = pick(&mut self.rng, &CALLS_AFTER);
+        let only_reads = deviation == Deviation::HangUp && self.rng.below(2) == 0;
+        if !only_reads {
+            let count = pick(&mut self.rng, &CALLS_AFTER).min(self.room() - reserved);
             self.add_calls(count, SPACING, Wanted::Updates);
             self.restart();
         }
 
         self.now += SPACING;
         set_heal(&mut self.case, self.now, self.service);
-        if !ends_here || self.ops.iter().any(|op| !op.looks_like_read) {
-            self.now += self.startup_time();
-            self.add_calls(LAST_CALLS, SPACING, Wanted::Reads);
+        self.now += self.startup_time();
+        if !only_reads {
+            // Reads may all wait, as on an empty queue, so an update shows that the machine works.
+            self.add_calls(LAST_READS.min(self.room().saturating_sub(1)), SPACING, Wanted::Reads);
+            self.add_calls(1, SPACING, Wanted::Updates);
+        } else if self.ops.iter().any(|op| !op.looks_like_read) {
+            self.add_calls(LAST_READS, SPACING, Wanted::Reads);
         }
+    }
+
+    /// Returns how many more calls the test allows.
+    fn room(&self) -> usize {
+        usize::from(self.service.most_calls()).saturating_sub(self.case.calls.len())
     }
 
     fn restart(&mut self) {
@@ -288,8 +300,7 @@ impl Builder<'_> {
     /// Adds calls at this interval, as far as the test's limit allows. Half go to the same machine
     /// as the call at the site.
     fn add_calls(&mut self, count: usize, interval: Duration, wanted: Wanted) {
-        let room = usize::from(self.service.most_calls()).saturating_sub(self.case.calls.len());
-        for _ in 0..count.min(room) {
+        for _ in 0..count.min(self.room()) {
             // An operation may depend on its position, so they keep their order.
             let takes_any = self.rng.below(ANY_CALL_ONE_IN) == 0;
             let suits = |op: &SpareOp| takes_any || op.looks_like_read == (wanted == Wanted::Reads);
