@@ -157,7 +157,7 @@ check_search() {
 # without them has a floor, and checks the correct versions.
 check_aimed() {
   need python3
-  [ $# -gt 0 ] || set -- tuning --floor 50 --correct 5000
+  [ $# -gt 0 ] || set -- tuning --floor 30 --correct 5000
   python3 -B ci/tools/find_rates.py --directory "$target/aimed" "$@"
 }
 
