@@ -386,8 +386,8 @@ fn an_interrupted_test_keeps_its_failure() {
         let mut report = String::new();
         output.read_to_string(&mut report).expect("text");
         assert!(!progress.contains(" 0 "), "{progress}");
-        // Programs have a second fork server, which keeps the snapshots.
-        let expected = if subject == "program" { 2 } else { 1 };
+        // Programs have two more fork servers, for the snapshots of the sweep and of other cases.
+        let expected = if subject == "program" { 3 } else { 1 };
         let count = workers.split_terminator(',').count();
         assert_eq!(count, expected, "{subject}: one job has the workers {workers}");
         assert!(!test.wait().expect("a status").success());

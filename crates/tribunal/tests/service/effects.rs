@@ -42,8 +42,9 @@ macro_rules! takes_effect {
             let kind = stringify!($kind);
             let test = Attribute { seeds: 20, calls: Some(20), faults: kind, ..named(name) };
             let report = run_trial(&test, logs).expect("it holds");
-            let hits = [18, 19, 20].map(|cases| format!("hit a call: {kind} {cases}/"));
-            assert!(hits.iter().any(|hit| report.contains(hit)), "{report}");
+            // A few cases have a quiet gap or a delayed system call instead.
+            let mut hits = (15..=20).map(|cases| format!("hit a call: {kind} {cases}/"));
+            assert!(hits.any(|hit| report.contains(&hit)), "{report}");
         }
     )*};
 }

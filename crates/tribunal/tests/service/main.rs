@@ -199,7 +199,8 @@ fn every_kind_of_fault_meets_calls() {
     let faults = "delay,loss,cut,slow_link,crash,restart,crash_loop,pause,power_loss,failed_sync,\
                   full_disk,slow_sync,wall_offset,wall_drift,wall_jump,rate,client_crash,reboot,\
                   retry,duplicate_request";
-    let test = Attribute { seeds: 60, faults, ..named("service::every_kind_of_fault_meets_calls") };
+    let test =
+        Attribute { seeds: 200, faults, ..named("service::every_kind_of_fault_meets_calls") };
     let text = told(&test, async |trial: Trial| {
         for machine in trial.nodes("counter", 2..=3) {
             let log = machine.folder().join("log");

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tribunal::__private::{Attribute, run_trial};
 use tribunal::checkers::linearizable;
 use tribunal::checkers::models::{Register, RegisterOp, RegisterRet};
-use tribunal::prelude::{Strategy as _, Verdict};
+use tribunal::prelude::{Just, Verdict};
 use tribunal::{Client, Failure, Machine, Trial};
 
 const MOMENT: Duration = Duration::from_millis(10);
@@ -196,7 +196,8 @@ async fn final_read(trial: Trial, writes: Writes) -> Verdict {
         async move { serve(address, &folder, writes).await }
     });
     let script = trial.script(register);
-    script.clients(2, || (1..1000u32).prop_map(Some)).await;
+    // A value is also its request's key, so no two may be equal.
+    script.clients(2, || tribunal::service::sequence(|nth| Just(Some(nth + 1)))).await;
     machine.restart();
     trial.heal().await;
     script.call_each([&machine], None).await;

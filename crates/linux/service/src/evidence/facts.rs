@@ -246,7 +246,7 @@ pub enum Fact {
     },
     /// A connection has carried HTTP or TLS.
     Http(HttpLink),
-    /// A run without faults has reached this [call site](crate::scenario::sites).
+    /// A run without faults has reached this call site of the sweep.
     Site(String),
     /// The case's fault has hit this call site.
     SiteHit(String),
