@@ -3,7 +3,7 @@
 //! Listing the symbols neither allocates nor leaves a memory map behind, so it does not change the
 //! addresses that a run sees.
 
-use super::unwind::Elf;
+use super::unwind::{Elf, named_symbols};
 use super::{raw, suspensions};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SymbolKind};
 use std::ops::Range;
@@ -24,11 +24,11 @@ pub(crate) fn for_each_symbol(mut visit: impl FnMut(Symbol<'_>)) -> Option<bool>
         let elf = Elf::parse(bytes).ok()?;
         let base = load_address(&elf)?;
 
-        let is_function = |kind, size| kind == SymbolKind::Text && size > 0;
-        for symbol in elf.symbols().filter(|symbol| is_function(symbol.kind(), symbol.size())) {
-            let start = (base + symbol.address()) as usize;
-            let addresses = start..start + symbol.size() as usize;
-            visit(Symbol { name: symbol.name_bytes().unwrap_or_default(), addresses });
+        for (symbol, name) in named_symbols(&elf) {
+            if symbol.kind() == SymbolKind::Text && symbol.size() > 0 {
+                let start = (base + symbol.address()) as usize;
+                visit(Symbol { name, addresses: start..start + symbol.size() as usize });
+            }
         }
         Some(elf.section_by_name(".debug_line").is_some())
     })

@@ -9,6 +9,47 @@
 //! | v0 | `<shop::Stock<u8>>::take::<u32>::{closure#0}` |
 //! | [`plain_name`] | `shop::Stock::take::{{closure}}` |
 
+/// A crate, as a mangled name has it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Crate<'a> {
+    pub(crate) name: &'a [u8],
+    /// Tells crates with the same name apart.
+    hash: &'a [u8],
+}
+
+impl<'a> Crate<'a> {
+    /// Returns the root of the v0-mangled path at the start of `rest`.
+    ///
+    /// A path starts with one tag for each of its levels, and then has the root. For an item of an
+    /// `impl`, that is the path of the block, and not of its type.
+    pub(crate) fn of_path(mut rest: &'a [u8]) -> Option<Self> {
+        loop {
+            rest = match rest {
+                [b'N', _, rest @ ..] | [b'I' | b'Y', rest @ ..] => rest,
+                [b'M' | b'X', rest @ ..] => split_hash(rest).1,
+                [b'C', root @ ..] => {
+                    let (hash, root) = split_hash(root);
+                    return Some(Self { name: split_identifier(root)?.0, hash });
+                }
+                _ => return None,
+            };
+        }
+    }
+}
+
+/// Splits off a disambiguator, which is `s`, a number and `_`.
+pub(crate) fn split_hash(name: &[u8]) -> (&[u8], &[u8]) {
+    let end = name.iter().position(|byte| *byte == b'_').filter(|_| name.starts_with(b"s"));
+    name.split_at(end.map_or(0, |end| end + 1))
+}
+
+/// Splits off an identifier, which has its length before it.
+pub(crate) fn split_identifier(name: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (digits, rest) = name.split_at(name.iter().position(|byte| !byte.is_ascii_digit())?);
+    let len = str::from_utf8(digits).ok()?.parse().ok()?;
+    rest.strip_prefix(b"_").unwrap_or(rest).split_at_checked(len)
+}
+
 /// Returns the [`plain_name`] of a symbol. Symbols of other languages stay as they are.
 pub(crate) fn demangle(symbol: &[u8]) -> String {
     plain_name(&format!("{:#}", backtrace::SymbolName::new(symbol)))

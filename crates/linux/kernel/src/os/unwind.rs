@@ -1,8 +1,9 @@
 //! Finds the caller of a stack frame, from its binary's unwind tables (`.eh_frame`).
 
 use addr2line::gimli::{self, CfaRule, RegisterRule, UnwindSection as _, X86_64};
-use object::read::elf::ElfFile64;
+use object::read::elf::{ElfFile64, ElfSymbol64};
 use object::{Object as _, ObjectSection as _};
+use std::ffi::CStr;
 use std::ops::Range;
 
 pub(super) type Elf<'a> = ElfFile64<'a, object::LittleEndian>;
@@ -40,6 +41,20 @@ pub(super) fn section<'a>(elf: &Elf<'a>, name: &str) -> Section<'a> {
     let data = elf.section_by_name(name).and_then(|section| section.compressed_data().ok());
     let plain = data.filter(|data| data.format == object::CompressionFormat::None);
     Section::new(plain.map_or(&[], |data| data.data), gimli::LittleEndian)
+}
+
+/// Iterates over the symbol table, with each symbol's name.
+///
+/// A test has tens of megabytes of names. `object` would search them for their ends with a crate
+/// that is usually unoptimized.
+pub(super) fn named_symbols<'a, 'f>(
+    elf: &'f Elf<'a>,
+) -> impl Iterator<Item = (ElfSymbol64<'a, 'f, object::LittleEndian>, &'a [u8])> {
+    let names = section(elf, ".strtab").slice();
+    elf.symbols().filter_map(move |symbol| {
+        let rest = names.get(symbol.elf_symbol().st_name.get(elf.endian()) as usize..)?;
+        Some((symbol, CStr::from_bytes_until_nul(rest).ok()?.to_bytes()))
+    })
 }
 
 impl<'a> Tables<'a> {

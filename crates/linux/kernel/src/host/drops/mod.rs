@@ -13,6 +13,7 @@ use super::steps;
 use super::threads::{InKernel, current};
 use crate::id::Id;
 use crate::os::executable::{Symbol, contains, for_each_symbol};
+use crate::os::names::{Crate, split_hash, split_identifier};
 use crate::os::raw;
 use libc::{REG_RAX, REG_RIP, ucontext_t};
 use std::cell::Cell;
@@ -132,7 +133,8 @@ impl Recording {
     /// Fills the table, and makes its functions writable.
     fn find_functions(&mut self) -> Result<(), Unwatched> {
         let has_lines = for_each_symbol(|Symbol { name, addresses }| {
-            if self.function_count < MAX_FUNCTIONS && drops_a_closure(name) {
+            let has_room = self.function_count < MAX_FUNCTIONS;
+            if has_room && may_drop_a_closure(name) && drops_a_closure(name) {
                 let code = std::ptr::with_exposed_provenance::<u8>(addresses.start);
                 // SAFETY: the executable's code is readable.
                 let first_byte = unsafe { code.read() };
@@ -160,14 +162,32 @@ impl Recording {
     }
 }
 
+/// Returns `false` for most names that [`drops_a_closure`] rejects. It does not demangle, which
+/// would take seconds for the drop code of all types.
+fn may_drop_a_closure(mangled: &[u8]) -> bool {
+    const MODULE: &[u8] = b"4core3ptr";
+    if mangled.starts_with(b"_ZN") {
+        return contains(mangled, MODULE) && contains(mangled, b"closure");
+    }
+
+    // With v0 mangling, the module is followed by the function's name and then the dropped type.
+    let dropped = || {
+        let in_core = mangled.strip_prefix(b"_RINvNtC")?;
+        let function = split_hash(in_core).1.strip_prefix(MODULE)?;
+        Some(split_identifier(function)?.1)
+    };
+    let Some(dropped @ ([b'N', b'C', ..] | [b'I', b'N', b'C', ..])) = dropped() else {
+        return false;
+    };
+    Crate::of_path(dropped).is_none_or(|owner| {
+        !SKIPPED_CRATES.iter().any(|name| name.trim_end_matches(':').as_bytes() == owner.name)
+    })
+}
+
 /// Returns whether a mangled name is that of `drop_in_place` for a closure or an `async` block.
 fn drops_a_closure(mangled: &[u8]) -> bool {
-    // Demangling is slow, so filter on the mangled name first. Legacy mangling contains the word
-    // `closure`, but v0 mangling (`_R`) does not.
-    let is_candidate = contains(mangled, b"4core3ptr")
-        && (mangled.starts_with(b"_R") || contains(mangled, b"closure"));
     let mut name = Name { bytes: [0; MAX_NAME], len: 0 };
-    if !is_candidate || write!(name, "{:#}", backtrace::SymbolName::new(mangled)).is_err() {
+    if write!(name, "{:#}", backtrace::SymbolName::new(mangled)).is_err() {
         return false;
     }
 
@@ -282,7 +302,8 @@ mod tests {
                 .replace("{{closure}}", "$u7b$$u7b$closure$u7d$$u7d$");
             format!("_ZN4core3ptr{}{name}17h0123456789abcdefE", name.len())
         };
-        let is_chosen = |dropped| drops_a_closure(mangled(dropped).as_bytes());
+        let passes = |name: &[u8]| may_drop_a_closure(name) && drops_a_closure(name);
+        let is_chosen = |dropped| passes(mangled(dropped).as_bytes());
 
         assert!(is_chosen("shop::serve::{{closure}}"));
         assert!(is_chosen("shop::serve::{{closure}}::{{closure}}"));
@@ -290,6 +311,11 @@ mod tests {
         assert!(!is_chosen("shop::Order"));
         assert!(!is_chosen("shop::Slot$LT$shop::serve::{{closure}}$GT$"));
         assert!(!is_chosen("tokio::sync::Mutex::lock::{{closure}}"));
-        assert!(drops_a_closure(b"_RINvNtCs1_4core3ptr13drop_in_placeNCNvCs2_4shop5serve0EB2_"));
+
+        let v0 = |dropped| format!("_RINvNtCs1_4core3ptr9drop_glue{dropped}EB2_").into_bytes();
+        assert!(passes(&v0("NCNvCs2_4shop5serve0")));
+        assert!(passes(&v0("INCNCNvCs2_4shop5serve00sE")));
+        assert!(!may_drop_a_closure(&v0("NtCs2_4shop5Order")));
+        assert!(!may_drop_a_closure(&v0("NCNvCs2_5tokio5spawn0")));
     }
 }

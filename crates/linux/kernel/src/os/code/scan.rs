@@ -6,7 +6,7 @@
 use super::table::{self, Access, Function, PAUSE, Site};
 use super::{Owner, Role};
 use crate::os::executable::contains;
-use crate::os::unwind::{Elf, Tables};
+use crate::os::unwind::{Elf, Tables, named_symbols};
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
 
@@ -71,13 +71,11 @@ fn is_lock(name: &str) -> bool {
 
 /// Returns the functions in the order of their addresses, without overlaps.
 fn functions(elf: &Elf<'_>, file: &[u8]) -> Vec<Function> {
-    let symbols = elf.symbols().chain(elf.dynamic_symbols());
-    let named = symbols.filter(|symbol| symbol.kind() == SymbolKind::Text).map(|symbol| Function {
-        start: symbol.address(),
-        end: symbol.address().saturating_add(symbol.size()),
-        symbol_at: symbol
-            .name_bytes()
-            .map_or(0, |name| name.as_ptr().addr().wrapping_sub(file.as_ptr().addr()) as u64),
+    let exported = elf.dynamic_symbols().filter_map(|own| Some((own, own.name_bytes().ok()?)));
+    let symbols = named_symbols(elf).chain(exported);
+    let named = symbols.filter(|(own, _)| own.kind() == SymbolKind::Text).map(|(own, name)| {
+        let symbol_at = name.as_ptr().addr().wrapping_sub(file.as_ptr().addr()) as u64;
+        Function { start: own.address(), end: own.address().saturating_add(own.size()), symbol_at }
     });
     let mut functions = Vec::from_iter(named);
 

@@ -9,10 +9,11 @@
 
 use super::objects::{Constructor, Object};
 use super::references::Calls;
-use super::table::{Crate, Item, Table, find};
+use super::table::{Item, Table, find};
 use super::watched::CodeMarkers;
 use crate::os::allocator;
 use crate::os::executable::contains;
+use crate::os::names::Crate;
 use std::collections::BTreeSet;
 use std::ops::Range;
 

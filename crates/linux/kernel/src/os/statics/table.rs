@@ -1,7 +1,8 @@
 //! The executable's functions and statics, by their addresses and their crates.
 
 use super::objects::Object;
-use crate::os::unwind::Elf;
+use crate::os::names::Crate;
+use crate::os::unwind::{Elf, named_symbols};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SymbolKind};
 use std::ops::Range;
 
@@ -11,14 +12,6 @@ pub(super) struct Item<'a> {
     pub(super) name: &'a [u8],
     /// Its addresses in this process, or a thread-local's offsets.
     pub(super) addresses: Range<usize>,
-}
-
-/// A crate, as a mangled name has it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Crate<'a> {
-    pub(super) name: &'a [u8],
-    /// Tells crates with the same name apart.
-    hash: &'a [u8],
 }
 
 /// The symbols of the executable. Each list is sorted by address.
@@ -48,7 +41,7 @@ impl<'a> Table<'a> {
 
         let (writable, tables) = (executable.statics(), executable.tables());
         let [mut functions, mut statics, mut constants, mut thread_locals] = Default::default();
-        for symbol in elf.symbols().filter(|symbol| symbol.size() > 0) {
+        for (symbol, name) in named_symbols(&elf).filter(|(symbol, _)| symbol.size() > 0) {
             let mut addresses = range(symbol.address(), symbol.size());
             let list: &mut Vec<_> = match symbol.kind() {
                 SymbolKind::Text => &mut functions,
@@ -60,7 +53,7 @@ impl<'a> Table<'a> {
                 }
                 _ => continue,
             };
-            list.push(Item { name: symbol.name_bytes().ok()?, addresses });
+            list.push(Item { name, addresses });
         }
         for list in [&mut functions, &mut statics, &mut constants] {
             list.sort_unstable_by_key(|item| item.addresses.start);
@@ -119,32 +112,9 @@ impl<'a> Item<'a> {
     }
 
     /// Returns the crate that defines it, or `None` if its name is not mangled by Rust.
-    ///
-    /// In Rust's v0 mangling, a name starts with one tag for each level of its path, and then has
-    /// the root. For an item of an `impl`, that is the path of the block, and not of its type.
     pub(super) fn owner(&self) -> Option<Crate<'a>> {
-        let mut rest = self.name.strip_prefix(b"_R")?;
-        loop {
-            rest = match rest {
-                [b'N', _, rest @ ..] | [b'I' | b'Y', rest @ ..] => rest,
-                [b'M' | b'X', rest @ ..] => split_hash(rest).1,
-                [b'C', root @ ..] => {
-                    let (hash, root) = split_hash(root);
-                    let digits = root.iter().take_while(|byte| byte.is_ascii_digit()).count();
-                    let len = str::from_utf8(&root[..digits]).ok()?.parse().ok()?;
-                    let name = root[digits..].strip_prefix(b"_").unwrap_or(&root[digits..]);
-                    return Some(Crate { name: name.get(..len)?, hash });
-                }
-                _ => return None,
-            };
-        }
+        Crate::of_path(self.name.strip_prefix(b"_R")?)
     }
-}
-
-/// Splits off a disambiguator, which is `s`, a number and `_`.
-fn split_hash(name: &[u8]) -> (&[u8], &[u8]) {
-    let end = name.iter().position(|byte| *byte == b'_').filter(|_| name.starts_with(b"s"));
-    name.split_at(end.map_or(0, |end| end + 1))
 }
 
 #[cfg(test)]
