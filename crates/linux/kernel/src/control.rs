@@ -35,9 +35,9 @@ pub use files::{
 pub use logs::{effects, exchange_records, records, take_excerpts};
 pub use network::{
     break_connection, closings, connect, has_connection, heal_network, held_connections, hold,
-    hold_connections, lift_udp_buffer_limit, listeners, network_backlog, rekey_links,
-    restart_packet_counts, set_latency, slow_link, split_writes, take_captured, take_has_sent,
-    take_transcript, unreachable_listener, watch_closings,
+    hold_connections, hold_incoming, lift_udp_buffer_limit, listeners, network_backlog,
+    rekey_links, restart_packet_counts, set_latency, set_partitions, set_slow_links, split_writes,
+    take_captured, take_has_sent, take_transcript, unreachable_listener, watch_closings,
 };
 pub use programs::{
     add_script, assumptions, container, fallbacks, forget_missing_calls, has_finished_worker,

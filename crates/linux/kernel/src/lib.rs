@@ -104,7 +104,7 @@ pub use load::Load;
 pub use log::{Activity, Message, PacketFault, Record};
 pub use machine::{CallNumber, Point, Preemption, Schedule, Traffic};
 pub use net::dns::NameFault;
-pub use net::{Abandoned, Answer, Closing, HttpLink};
+pub use net::{Abandoned, Answer, Closing, HttpLink, Partition};
 pub use os::child::programs_are_supported;
 pub use os::code::Access;
 pub use os::files::{project_root, set_project_root, use_host_paths};

@@ -12,6 +12,7 @@ mod preemption;
 mod sites;
 mod status;
 mod stretches;
+mod waiters;
 
 pub(crate) use preemption::{AFTER, BEFORE, Preempted, Target};
 pub(crate) use sites::Pause;
@@ -30,6 +31,7 @@ use crate::resources::{Attributes, Resources};
 use crate::state::{Event, Kernel, TimerId};
 use std::collections::VecDeque;
 use std::time::Duration;
+use waiters::Waiters;
 use world::parts::nanos;
 
 /// The virtual time that a system call takes, in nanoseconds.
@@ -54,7 +56,7 @@ pub(crate) enum DeadlockWatch {
 }
 
 /// What a thread can wait for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Channel {
     /// A wake at a futex word in our own process.
     Futex(Addr),
@@ -91,7 +93,7 @@ pub(crate) enum Channel {
 }
 
 /// Identifies a futex word in all the processes that share it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum FutexKey {
     /// An address in the address space with this id.
     Memory(u64, Addr),
@@ -210,8 +212,7 @@ pub(crate) struct Scheduler {
     running: Option<ThreadId>,
     /// The time at which a thread was last chosen to run.
     last_switch: u64,
-    /// The waiting threads, in the order in which they blocked.
-    pub(crate) waiters: Vec<(Channel, ThreadId)>,
+    pub(crate) waiters: Waiters,
     /// The last thread that the current system call has created or woken.
     last_readied: Option<ThreadId>,
     /// The preemptions so far.
@@ -267,7 +268,7 @@ impl Kernel {
         thread.slice = 0;
         thread.idle_calls = 0;
         thread.interrupted = false;
-        self.scheduler.waiters.extend(channels.iter().map(|channel| (*channel, id)));
+        self.scheduler.waiters.add(id, channels);
     }
 
     /// Moves a running thread to the back of the ready queue.
@@ -279,9 +280,8 @@ impl Kernel {
     /// Wakes at most `limit` threads, the longest waiting first, and returns their number.
     pub(crate) fn wake(&mut self, channel: Channel, limit: usize) -> usize {
         let mut woken = 0;
-        while woken < limit
-            && let Some(&(_, id)) = self.scheduler.waiters.iter().find(|(on, _)| *on == channel)
-        {
+        while woken < limit {
+            let Some(id) = self.scheduler.waiters.on(channel).next() else { break };
             self.unblock(id);
             woken += 1;
         }
@@ -300,7 +300,7 @@ impl Kernel {
 
     /// Wakes the threads whose futex word no longer has the value that they saw.
     pub(crate) fn wake_changed_futexes(&mut self, has_changed: impl Fn(Addr, u32) -> bool) {
-        for (channel, id) in self.scheduler.waiters.clone() {
+        for (channel, id) in self.scheduler.waiters.all() {
             let expected = self.scheduler.threads[id].futex_value;
             if matches!(channel, Channel::Futex(word) if has_changed(word, expected)) {
                 self.unblock(id);
@@ -380,8 +380,8 @@ impl Kernel {
     /// Changes the deadline of the current call of [`next_stop`](crate::next_stop).
     pub(crate) fn move_next_stop(&mut self, at: u64) {
         self.triggers.deadline = Some(at);
-        let waiter = self.scheduler.waiters.iter().find(|(channel, _)| *channel == Channel::Stop);
-        if let Some(&(_, thread)) = waiter {
+        let waiter = self.scheduler.waiters.on(Channel::Stop).next();
+        if let Some(thread) = waiter {
             let timer = self.scheduler.threads[thread].timer;
             self.scheduler.threads[thread].timer = timer.map(|timer| self.move_timer(timer, at));
         }

@@ -19,7 +19,7 @@ use crate::signal::{Signals, is_ignored_by_default};
 use crate::trigger::Triggers;
 use crate::watch::Watch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use world::{Network, Uses};
 
@@ -180,6 +180,7 @@ impl Kernel {
     pub(crate) fn add_machine(&mut self, ip: Ipv4Addr, name: &str) -> Id {
         let id = Id(self.machines.len());
         self.machines.push(Machine::new(id, ip, name));
+        self.net.addresses.insert((ip, id));
         self.machines[id.0].clock.wall_offset_nanos = self.date_shift();
         id
     }
@@ -187,7 +188,16 @@ impl Kernel {
     /// Moves a machine to another address. Nothing answers at the old one.
     pub(crate) fn move_machine(&mut self, machine: Id, ip: Ipv4Addr) {
         self.forget_connections(machine);
-        self.machines[machine.0].ip = ip;
+        let old = std::mem::replace(&mut self.machines[machine.0].ip, ip);
+        self.net.addresses.remove(&(old, machine));
+        self.net.addresses.insert((ip, machine));
+    }
+
+    /// Returns the first machine that has this address.
+    pub(crate) fn machine_at(&self, ip: IpAddr) -> Option<Id> {
+        let IpAddr::V4(ip) = ip else { return None };
+        let (own, machine) = *self.net.addresses.range((ip, Id(0))..).next()?;
+        (own == ip).then_some(machine)
     }
 
     /// Logs what the current system call does on `machine`.

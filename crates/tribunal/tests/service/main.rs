@@ -21,6 +21,7 @@ mod common;
 #[cfg(all(feature = "images", target_os = "linux", target_arch = "x86_64"))]
 mod containers;
 mod contention;
+mod crowds;
 mod defaults;
 mod depth;
 mod drift;

@@ -4,7 +4,7 @@
 
 use crate::host::with_kernel;
 use crate::id::Id;
-use crate::net::Closing;
+use crate::net::{Closing, Partition};
 use crate::trigger::ConnectionFault;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -58,7 +58,12 @@ pub fn unreachable_listener() -> Option<(Id, u16)> {
     with_kernel(|kernel| kernel.net.unreachable_listener)
 }
 
-/// Sets whether packets from one machine reach another.
+/// Replaces the partitions.
+pub fn set_partitions(partitions: Vec<Partition>) {
+    with_kernel(|kernel| kernel.net.partitions = partitions);
+}
+
+/// Sets whether packets from one machine reach another, unless a partition separates them.
 pub fn connect(from: Id, to: Id, open: bool) {
     with_kernel(|kernel| match open {
         true => kernel.net.cut.remove(&(from, to)),
@@ -68,7 +73,13 @@ pub fn connect(from: Id, to: Id, open: bool) {
 
 /// Starts to hold the packets from one machine to another, or delivers the held ones in order.
 pub fn hold(from: Id, to: Id, is_held: bool) {
-    with_kernel(|kernel| kernel.hold_link((from, to), is_held));
+    with_kernel(|kernel| kernel.hold_packets(Some(from), to, is_held));
+}
+
+/// Starts to hold the packets from all other machines to one, or delivers them in order. The links
+/// that [`hold`] holds stay so.
+pub fn hold_incoming(machine: Id, is_held: bool) {
+    with_kernel(|kernel| kernel.hold_packets(None, machine, is_held));
 }
 
 /// Makes the log count each link's packets from 1 again.
@@ -102,9 +113,9 @@ pub fn set_latency(link: Option<(Id, Id)>, nanos: u64) {
     });
 }
 
-/// Sets the extra latency from one machine to another.
-pub fn slow_link(from: Id, to: Id, nanos: u64) {
-    with_kernel(|kernel| kernel.net.extra_latency.insert((from, to), nanos));
+/// Replaces the extra latencies of links, which are in nanoseconds.
+pub fn set_slow_links(delays: BTreeMap<(Id, Id), u64>) {
+    with_kernel(|kernel| kernel.net.extra_latency = delays);
 }
 
 /// Makes every UDP socket queue any number of datagrams.

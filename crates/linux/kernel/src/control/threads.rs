@@ -85,7 +85,7 @@ pub fn is_idle(machine: Id) -> bool {
         let workers = kernel.programs.workers.busy.keys().copied();
         let workers = workers.filter(|id| kernel.scheduler.threads[*id].machine == machine);
         let mut threads = kernel.threads_on(machine).chain(workers);
-        threads.all(|thread| waiters.iter().any(|(_, waiter)| *waiter == thread))
+        threads.all(|thread| !waiters.channels(thread).is_empty())
     })
 }
 

@@ -175,8 +175,8 @@ fn describe(which: Threads) -> Vec<ThreadDescription> {
             continue;
         }
 
-        let channel = kernel.scheduler.waiters.iter().find(|(_, waiter)| *waiter == id);
-        let state = match (thread.status, channel.map(|(channel, _)| channel), real.call) {
+        let channel = kernel.scheduler.waiters.channels(id).first();
+        let state = match (thread.status, channel, real.call) {
             (Status::Blocked, Some(Channel::Thread(_)), _) => "joins a thread".to_owned(),
             (Status::Blocked, _, Some(call)) => {
                 let limit = if thread.timer.is_some() { "with" } else { "without" };

@@ -180,8 +180,8 @@ impl Kernel {
         let ip = reversed
             .parse::<Ipv4Addr>()
             .map(|address| Ipv4Addr::from(address.to_bits().swap_bytes()));
-        let machine = self.machines.iter().find(|machine| Ok(machine.ip) == ip);
-        machine.map(|machine| &*machine.name).ok_or(LookupError::NoSuchName)
+        let machine = ip.ok().and_then(|ip| self.machine_at(ip.into()));
+        machine.map(|machine| &*self.machines[machine.0].name).ok_or(LookupError::NoSuchName)
     }
 }
 

@@ -187,7 +187,7 @@ impl Kernel {
         } else if source.is_loopback() {
             return fail(libc::EINVAL);
         } else {
-            self.machines.iter().position(|machine| machine.ip == ip).map(Id)
+            self.machine_at(ip)
         };
         let subnet = self.machines[here.0].ip & SUBNET_MASK;
         let is_remote = matches!(ip, IpAddr::V4(ip) if ip & SUBNET_MASK != subnet);

@@ -11,7 +11,7 @@ use crate::log::{Activity, Message, PacketFault};
 use crate::machine::Purpose;
 use crate::state::{self, Kernel};
 use node::{Rng, mix};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use world::parts::nanos;
 
 /// The maximum number of bytes captured in one run. `MAX_STREAM` is the limit for each stream.
@@ -28,6 +28,15 @@ pub(crate) struct BaseLatency {
     /// The latency of the links that `by_link` omits.
     pub(crate) default: u64,
     pub(crate) by_link: BTreeMap<(Id, Id), u64>,
+}
+
+/// Drops every packet from some machines to some others.
+#[derive(Clone, Debug)]
+pub struct Partition {
+    /// The machines whose packets it drops.
+    pub senders: BTreeSet<Id>,
+    /// The machines that those packets do not reach.
+    pub receivers: BTreeSet<Id>,
 }
 
 /// The start of what was sent on each TCP stream of a run with programs.
@@ -188,13 +197,25 @@ impl Kernel {
         PacketFate { is_lost, delay }
     }
 
-    /// Starts to hold a link's packets back, or delivers the held ones in order.
-    pub(crate) fn hold_link(&mut self, link: (Id, Id), is_held: bool) {
+    /// Starts or stops holding back the packets for `to`: those of one sender, or else those of all
+    /// other machines. The packets that nothing holds any longer are delivered in order.
+    pub(crate) fn hold_packets(&mut self, from: Option<Id>, to: Id, is_held: bool) {
         if is_held {
-            self.net.held.entry(link).or_default();
-        } else if let Some(packets) = self.net.held.remove(&link) {
-            packets.into_iter().for_each(|packet| self.schedule_arrival(self.now, packet));
+            self.net.holds.insert((to, from));
+            return;
         }
+
+        self.net.holds.remove(&(to, from));
+        for packet in self.net.held.remove(&to).unwrap_or_default() {
+            match self.is_held(&packet) {
+                true => self.net.held.entry(to).or_default().push(packet),
+                false => self.schedule_arrival(self.now, packet),
+            }
+        }
+    }
+
+    fn is_held(&self, &Packet { from, to, .. }: &Packet) -> bool {
+        from != to && [Some(from), None].iter().any(|from| self.net.holds.contains(&(to, *from)))
     }
 
     /// Holds back the packets of the TCP connections that exist now.
@@ -214,10 +235,16 @@ impl Kernel {
         }
     }
 
+    fn is_cut(&self, from: Id, to: Id) -> bool {
+        let separates =
+            |own: &Partition| own.senders.contains(&from) && own.receivers.contains(&to);
+        self.net.cut.contains(&(from, to)) || self.net.partitions.iter().any(separates)
+    }
+
     /// Hands a packet that has arrived to its protocol, unless a fault holds it back or drops it.
     pub(super) fn deliver(&mut self, packet: Packet) {
-        if let Some(held) = self.net.held.get_mut(&(packet.from, packet.to)) {
-            return held.push(packet);
+        if self.is_held(&packet) {
+            return self.net.held.entry(packet.to).or_default().push(packet);
         }
         let Standstill { first_new, ends_at } = self.net.standstill;
         if self.now < ends_at
@@ -229,7 +256,7 @@ impl Kernel {
         let Packet { from, to, body } = packet;
         // The simulated proxy that breaks a connection notifies both ends, even across a partition.
         let is_notice = matches!(&body, Body::Tcp(segment) if self.is_broken(segment));
-        let is_cut = from != to && self.net.cut.contains(&(from, to)) && !is_notice;
+        let is_cut = from != to && self.is_cut(from, to) && !is_notice;
         if !self.machines[to.0].powered || is_cut {
             return;
         }

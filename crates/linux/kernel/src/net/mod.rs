@@ -23,15 +23,19 @@ use crate::id::Id;
 use crate::state::{self, Kernel, TimerId};
 use crate::trigger::ConnectionFault;
 use inet::Ports;
+pub use link::Partition;
 use link::{BaseLatency, Captured, LinkKey, Packet, Standstill};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// The state of the network. A *link* is a sender and a receiver, in that order.
 #[derive(Default)]
 pub(crate) struct Net {
     /// The links, from one machine to another, that drop every packet.
     pub(crate) cut: BTreeSet<(Id, Id)>,
+    pub(crate) partitions: Vec<Partition>,
+    /// Each machine's address.
+    pub(crate) addresses: BTreeSet<(Ipv4Addr, Id)>,
     /// The extra latency of links, in nanoseconds.
     pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
     pub(crate) base_latency: BaseLatency,
@@ -52,8 +56,10 @@ pub(crate) struct Net {
     pub(crate) transcripts: BTreeMap<Id, BTreeMap<u64, Vec<u8>>>,
     pub(crate) captured: Captured,
     standstill: Standstill,
-    /// The links that hold their packets back, with those packets.
-    held: BTreeMap<(Id, Id), Vec<Packet>>,
+    /// Each receiver whose packets are held back, with their sender, or `None` for any.
+    holds: BTreeSet<(Id, Option<Id>)>,
+    /// The packets that are held back for each receiver.
+    held: BTreeMap<Id, Vec<Packet>>,
     /// The number of packets on each link, not counting bare acknowledgements.
     pub(crate) packets: BTreeMap<(Id, Id), u32>,
     /// The first machine and port to refuse a peer because it listens on another address.

@@ -26,18 +26,19 @@ pub(crate) struct CloneOptions {
 impl Kernel {
     /// Returns a new thread id. Outside a container, a restarted program does not get its old one.
     pub(super) fn next_id(&mut self, machine: Id) -> SysResult<Pid> {
-        /// Each node has a range of 65,536 ids, below Linux's limit and every closure's id.
-        const RANGES: usize = world::case::MAX_NODES;
+        /// The number of ranges of 65,536 ids below Linux's limit, and below every closure's id.
+        const RANGES: usize = 64;
         let pids = self.machines[machine.0].pids;
         let first = pids.entrypoint().map_or(FIRST_ID, |pid| pids.local(pid) as u16);
-        let count = self.programs.ids.entry(machine).or_insert(first);
+        let range = pids.entrypoint().unwrap_or(((machine.0 % RANGES) as Pid) << 16);
+        let count = self.programs.ids.entry(range).or_insert(first);
         let Some(next) = count.checked_add(1) else {
             return unsupported("more than 65,000 threads on one machine");
         };
         *count = next;
         Ok(match pids.entrypoint() {
             Some(_) => pids.global(next.into()),
-            None => ((machine.0 % RANGES) as Pid) << 16 | Pid::from(next),
+            None => range | Pid::from(next),
         })
     }
 
@@ -274,8 +275,8 @@ impl Kernel {
         }
 
         // A container restarts in new namespaces, without its old ids and IPC objects.
-        if self.machines[machine.0].pids.entrypoint().is_some() {
-            self.programs.ids.remove(&machine);
+        if let Some(entrypoint) = self.machines[machine.0].pids.entrypoint() {
+            self.programs.ids.remove(&entrypoint);
             self.remove_ipc_objects(machine);
         }
     }

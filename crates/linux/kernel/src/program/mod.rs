@@ -76,8 +76,9 @@ pub(crate) struct Programs {
     pub(crate) first: BTreeMap<Id, Pid>,
     /// The credentials of the processes in containers. They outlast a process, as sockets do.
     pub(crate) credentials: BTreeMap<Pid, Credentials>,
-    /// The last process or thread id of each machine. Only a container's count starts anew.
-    ids: BTreeMap<Id, u16>,
+    /// The last process or thread id in each range, by the range's first id. A container has its
+    /// own range, which starts anew. Other machines share one if there are too many.
+    ids: BTreeMap<Pid, u16>,
     /// The number of address spaces so far.
     spaces: u64,
     /// The calls so far, except the dynamic linker's.

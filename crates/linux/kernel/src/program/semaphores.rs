@@ -110,7 +110,8 @@ impl Kernel {
     pub(crate) fn semaphore_set(&mut self, machine: Id, id: i32) -> Result<&mut Set, Errno> {
         let set = self.programs.semaphores.sets.get_mut(&(machine, id));
         let (set, waiting) = (set.ok_or(Errno(libc::EINVAL))?, &self.scheduler.waiters);
-        set.waiters.retain(|(thread, _)| waiting.contains(&(Channel::Semaphores(id), *thread)));
+        set.waiters
+            .retain(|(thread, _)| waiting.channels(*thread).contains(&Channel::Semaphores(id)));
         Ok(set)
     }
 

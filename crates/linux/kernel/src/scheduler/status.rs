@@ -44,7 +44,7 @@ impl Scheduler {
                 self.ready.remove(position.expect("a ready thread is in the queue"));
             }
             Status::Running => assert_eq!(self.running.take(), Some(id)),
-            Status::Blocked => self.waiters.retain(|(_, waiter)| *waiter != id),
+            Status::Blocked => self.waiters.remove(id),
             Status::New | Status::Ended | Status::Killed => {}
         }
         debug_assert!(!self.ready.contains(&id), "thread {id} is left in the queue");
@@ -64,7 +64,7 @@ impl Scheduler {
 
         ready_count == self.ready.len()
             && self.ready.iter().all(|id| has(*id, Status::Ready))
-            && self.waiters.iter().all(|(_, id)| has(*id, Status::Blocked))
+            && self.waiters.all().iter().all(|(_, id)| has(*id, Status::Blocked))
     }
 }
 

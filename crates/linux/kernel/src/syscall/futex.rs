@@ -37,11 +37,9 @@ pub(super) fn futex(
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
             let other = channel(call, other_word, operation)?;
             let woken = call.kernel.wake(key, value as usize);
-            let waiters = call.kernel.scheduler.waiters.iter_mut();
-            let rest = waiters.filter(|(channel, _)| *channel == key);
             // This operation takes a count in place of the timeout.
-            let moved = rest.take(timeout.0 as u32 as usize);
-            Ok(woken + moved.map(|(channel, _)| *channel = other).count())
+            let limit = timeout.0 as u32 as usize;
+            Ok(woken + call.kernel.scheduler.waiters.requeue(key, other, limit))
         }
         libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET => unsupported("futex with a bitset"),
         libc::FUTEX_WAKE_OP => unsupported("futex(FUTEX_WAKE_OP)"),

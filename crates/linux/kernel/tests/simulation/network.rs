@@ -221,7 +221,7 @@ fn a_cut_delays_and_a_power_loss_is_silent() {
 fn a_slow_link_adds_latency() {
     run(|server| {
         let mut stream = connect(server, echo);
-        control::slow_link(server, Id::TEST, 3_000_000_000);
+        control::set_slow_links([((server, Id::TEST), 3_000_000_000)].into());
         stream.write_all(b"x").unwrap();
         assert_eq!(timed(|| read(&stream)), (Ok(1), 3));
     });

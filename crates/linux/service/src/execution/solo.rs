@@ -150,10 +150,10 @@ impl SharedRun {
         if !self.state().input.settings().solo {
             return;
         }
-        let is_held = true;
-        hold_incoming(&self.state(), node, is_held);
-
         let machine = self.state().topology.kernel_id(node);
+        let is_held = true;
+        control::hold_incoming(machine, is_held);
+
         let incarnation = self.state().topology[node].incarnation;
         let limit = kernel::now() + nanos(self.test().time_to_start());
         let shared = self.clone();
@@ -165,10 +165,9 @@ impl SharedRun {
             }
 
             // If the node has restarted again, the thread spawned for that start releases them.
-            let state = shared.state();
-            if state.topology[node].incarnation == incarnation {
+            if shared.state().topology[node].incarnation == incarnation {
                 let is_held = false;
-                hold_incoming(&state, node, is_held);
+                control::hold_incoming(machine, is_held);
             }
         });
     }
@@ -192,14 +191,6 @@ impl SharedRun {
             self.state().topology.pause_others(false);
         }
         self.state().faults.note_heal();
-    }
-}
-
-/// Holds the packets for a node, or releases those that the script does not hold.
-fn hold_incoming(State { topology, faults, .. }: &State, node: NodeId, is_held: bool) {
-    for other in topology.nodes().filter(|other| *other != node) {
-        let is_held = is_held || faults.scripted.is_held(other, node);
-        control::hold(topology.kernel_id(other), topology.kernel_id(node), is_held);
     }
 }
 

@@ -20,9 +20,12 @@ use std::time::Duration;
 /// when it is loaded.
 pub const CASE_VERSION: u32 = 2;
 
-/// The maximum number of nodes that the engines can run, not counting clients. The format of a case
-/// has no such limit.
+/// The maximum number of nodes of a protocol, whose engines keep a set of nodes in one word.
 pub const MAX_NODES: usize = 64;
+
+/// The maximum number of machines in any case, not counting clients. A service's have threads,
+/// and Linux by default gives a process enough memory maps for about 30,000 of those.
+pub const MAX_MACHINES: usize = 1024;
 
 /// The maximum number of clients in a case. It is limited because a stream network keeps state for
 /// every pair of machines (nodes and clients).
@@ -344,7 +347,7 @@ impl<Op, Config> Case<Op, Config> {
         kinds
     }
 
-    /// Checks that the engine can run this case.
+    /// Checks that an engine can run this case.
     ///
     /// # Errors
     /// If it cannot. The message names the field and the expected value.
@@ -356,8 +359,8 @@ impl<Op, Config> Case<Op, Config> {
             format!("version {}: expected {CASE_VERSION}", self.version),
         )?;
         expect(
-            (1..=MAX_NODES).contains(&self.nodes.len()),
-            format!("nodes: found {}, expected 1 to {MAX_NODES}", self.nodes.len()),
+            (1..=MAX_MACHINES).contains(&self.nodes.len()),
+            format!("nodes: found {}, expected 1 to {MAX_MACHINES}", self.nodes.len()),
         )?;
         expect(self.heal_at <= self.end_at, "heal_at: expected at most end_at".to_owned())?;
         expect(self.end_at <= MAX_END, "end_at: expected at most 1,000,000 s".to_owned())?;
@@ -378,6 +381,9 @@ impl<Op, Config> Case<Op, Config> {
     /// # Errors
     /// If it has. The message names the field.
     pub fn check_for_protocol(&self) -> Result<(), String> {
+        if self.nodes.len() > MAX_NODES {
+            return Err(format!("nodes: found {}, expected 1 to {MAX_NODES}", self.nodes.len()));
+        }
         let field = match self.faults.iter().find(|fault| fault.is_service_only()) {
             Some(fault) => format!("faults: id {} ({})", fault.id, fault.kind.kind()),
             None if !self.anchors.is_empty() => "anchors".to_owned(),

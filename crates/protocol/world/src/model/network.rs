@@ -96,7 +96,7 @@ impl Network {
     }
 
     /// Creates a network with these settings, and no connection state.
-    fn from_config(config: &Config, seed: u64) -> Self {
+    pub fn from_config(config: &Config, seed: u64) -> Self {
         let fastest = nanos(config.fastest);
         let stream = config.profile == Profile::Stream;
         Self {
@@ -270,6 +270,30 @@ impl Network {
     /// Returns whether any partition is active.
     pub fn has_cuts(&self) -> bool {
         !self.cuts.is_empty()
+    }
+
+    /// Lists what the partitions block among `machines`, as pairs of senders and receivers.
+    pub fn blocked(&self, machines: &[NodeId]) -> Vec<[Vec<NodeId>; 2]> {
+        let mut blocked = Vec::new();
+        for cut in &self.cuts {
+            let affected = machines.iter().filter(|machine| !cut.sides.bridges.contains(machine));
+            let (inside, outside): (Vec<_>, Vec<_>) =
+                affected.partition(|machine| cut.sides.cut_off.contains(machine));
+            for [senders, receivers] in [[&inside, &outside], [&outside, &inside]] {
+                // A partition treats all machines on one side alike.
+                if let ([from, ..], [to, ..]) = (&senders[..], &receivers[..])
+                    && cut.blocks(*from, *to)
+                {
+                    blocked.push([senders.clone(), receivers.clone()]);
+                }
+            }
+        }
+        blocked
+    }
+
+    /// Iterates over the links that have a slow-link fault, each as its sender and its receiver.
+    pub fn slow_links(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
+        self.slow.iter().map(|slow| (slow.from, slow.to))
     }
 
     /// Returns the index of the fault that partitions this link, if any.

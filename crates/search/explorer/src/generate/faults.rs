@@ -5,6 +5,7 @@ use super::choices::Choices;
 use crate::case::erased::AnyCase;
 use crate::run::shape::Shape;
 use node::NodeId;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use world::fault::{Direction, EffectPattern};
 use world::{Address, Edge, Fault, FaultKind, Faults, Kind, Origin, Place, SyncFailure};
@@ -241,14 +242,14 @@ impl PlanBuilder<'_> {
         let lasts = if slows { c.long_span(trouble) } else { c.span(trouble) };
         Some(match kind {
             FaultKind::Cut => {
-                let side = c.below(1 << nodes.min(16)) | 1 << node.0.min(15);
+                let mut side = subset(nodes, c);
+                side.insert(node);
                 // Sometimes include clients: an isolated leader can serve stale data only if a
                 // client reaches it.
                 let (all, some) = (nodes as u16..machines as u16, c.below(2) == 1);
                 let clients = all.filter(|_| some && c.below(2) == 1);
-                let nodes = (0..nodes as u16).filter(|n| side >> n & 1 == 1);
                 Kind::Cut {
-                    nodes: nodes.chain(clients).map(NodeId).collect(),
+                    nodes: side.into_iter().chain(clients.map(NodeId)).collect(),
                     direction: c.pick(&[
                         Direction::Both,
                         Direction::Both,
@@ -273,9 +274,7 @@ impl PlanBuilder<'_> {
             FaultKind::Retire => self.lose(c).map(|node| Kind::Retire { node })?,
             FaultKind::PowerLoss => {
                 let all = (0..nodes as u16).map(NodeId).collect();
-                let several = c.below(1 << nodes.min(16));
-                let mut some: Vec<NodeId> =
-                    (0..nodes as u16).filter(|n| several >> n & 1 == 1).map(NodeId).collect();
+                let mut some = Vec::from_iter(subset(nodes, c));
                 if some.is_empty() {
                     some.push(node);
                 }
@@ -312,6 +311,21 @@ impl PlanBuilder<'_> {
         let at = c.below(self.losable.len() as u64) as usize;
         Some(self.losable.swap_remove(at))
     }
+}
+
+/// Draws one of the subsets of this many nodes.
+fn subset(nodes: usize, c: &mut impl Choices) -> BTreeSet<NodeId> {
+    /// One choice decides about this many nodes.
+    const BITS: usize = 16;
+
+    let mut subset = BTreeSet::new();
+    for first in (0..nodes).step_by(BITS) {
+        let len = BITS.min(nodes - first);
+        let bits = c.below(1 << len);
+        let chosen = (0..len).filter(|bit| bits >> bit & 1 == 1);
+        subset.extend(chosen.map(|bit| NodeId((first + bit) as u16)));
+    }
+    subset
 }
 
 fn fate(kind: FaultKind, tail: Duration, c: &mut impl Choices) -> Kind {

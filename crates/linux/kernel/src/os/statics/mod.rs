@@ -131,10 +131,10 @@ pub(crate) fn adopt_thread() {
     }
 }
 
-/// Records that the calling thread ends.
+/// Records that the calling thread, which is one of the loaded image's, ends.
 pub(crate) fn forget_thread() {
     if let Some(images) = &mut *images() {
-        images.parking.remove_thread();
+        images.parking.remove_thread(images.loaded);
     }
 }
 

@@ -10,6 +10,7 @@ use super::ImageId;
 use super::objects::Object;
 use super::table::Table;
 use crate::os::executable::contains;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The factor with which the table hashes a key.
@@ -23,7 +24,7 @@ pub(super) struct Parking {
     /// The offsets of a thread's entry in its storage, for each version of the crate.
     entries: Vec<Range<usize>>,
     /// The threads that have not ended, each as its image and the address of its storage.
-    threads: Vec<(ImageId, usize)>,
+    threads: BTreeSet<(ImageId, usize)>,
 }
 
 impl Parking {
@@ -31,7 +32,10 @@ impl Parking {
         let is_entry =
             |name| contains(name, b"16parking_lot_core") && contains(name, b"THREAD_DATA");
         let entries = table.thread_locals.iter().filter(|item| is_entry(item.name));
-        Self { entries: entries.map(|item| item.addresses.clone()).collect(), threads: Vec::new() }
+        Self {
+            entries: entries.map(|item| item.addresses.clone()).collect(),
+            threads: BTreeSet::new(),
+        }
     }
 
     /// Returns the address of the calling thread's storage, if that has an entry.
@@ -43,9 +47,10 @@ impl Parking {
         self.threads.extend(self.own_storage().map(|storage| (image, storage)));
     }
 
-    pub(super) fn remove_thread(&mut self) {
-        let own = self.own_storage();
-        self.threads.retain(|(_, storage)| Some(*storage) != own);
+    pub(super) fn remove_thread(&mut self, image: ImageId) {
+        if let Some(storage) = self.own_storage() {
+            self.threads.remove(&(image, storage));
+        }
     }
 
     /// Disguises the keys of one image's threads, and restores those of another's.
@@ -53,7 +58,8 @@ impl Parking {
     /// # Safety
     /// No thread of either image may be running in `parking_lot`.
     pub(super) unsafe fn switch(&self, old: ImageId, new: ImageId, is_own: impl Fn(usize) -> bool) {
-        for &(image, storage) in self.threads.iter().filter(|(own, _)| [old, new].contains(own)) {
+        let threads_of = |image| self.threads.range((image, 0)..=(image, usize::MAX));
+        for &(image, storage) in threads_of(old).chain(threads_of(new)) {
             // The entry's layout is private, but only its key can be the address of a static.
             let offsets =
                 self.entries.iter().flat_map(|own| own.clone().step_by(size_of::<usize>()));

@@ -204,9 +204,7 @@ fn acquire(call: &mut Call<'_>, lock: Lock, wait: bool) -> SysResult {
 }
 
 fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
-    let waiters = call.kernel.scheduler.waiters.iter();
-    let waiters = waiters.filter(|(channel, _)| *channel == Channel::FileLock);
-    let waiting: Vec<_> = waiters.map(|(_, thread)| *thread).collect();
+    let waiting = Vec::from_iter(call.kernel.scheduler.waiters.on(Channel::FileLock));
     if call.kernel.fs.locks.would_deadlock(&lock, &waiting) {
         return fail(libc::EDEADLK);
     }

@@ -135,8 +135,7 @@ pub(super) fn neighbor(call: &mut Call<'_>, argument: Addr) -> SysResult {
         return fail(libc::EPFNOSUPPORT);
     }
     let ip = Ipv4Addr::from(<[u8; 4]>::decode(&asked.address[4..8]));
-    let is_neighbor =
-        ip != call.machine().ip && call.kernel.machines.iter().any(|machine| machine.ip == ip);
+    let is_neighbor = ip != call.machine().ip && call.kernel.machine_at(ip.into()).is_some();
     let (name, all) = (asked.device.split(|byte| *byte == 0).next(), Interface::all(ip));
     match all.iter().find(|interface| name == Some(interface.name.as_bytes())) {
         None => fail(libc::ENODEV),

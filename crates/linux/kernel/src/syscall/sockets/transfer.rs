@@ -8,7 +8,7 @@ use super::address::{self, Purpose};
 use super::control::{self, Writer};
 use super::{Open, netlink, with_socket};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::id::{FileId, Id};
+use crate::id::FileId;
 use crate::labels::LABELED_LEN;
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
 use crate::net::options::{DEFAULT_BUFFER, Opt};
@@ -115,9 +115,8 @@ fn send_label(
         Some(Address::Inet(address)) => Some(address.ip().to_canonical()),
         _ => None,
     };
-    let machine = call.kernel.machines.iter().position(|machine| Some(machine.ip.into()) == peer);
-    let destination = match machine {
-        Some(index) => Destination::Machine(Id(index)),
+    let destination = match peer.and_then(|ip| call.kernel.machine_at(ip)) {
+        Some(machine) => Destination::Machine(machine),
         None if peer.is_some_and(|ip| ip.is_loopback()) => Destination::Localhost,
         None => Destination::Elsewhere,
     };

@@ -15,7 +15,7 @@ use crate::execution::state::faults::MachineAction;
 use crate::execution::state::machine::Machine;
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::starts::is_wrong_clock;
-use kernel::{Loss, control};
+use kernel::{Loss, Partition, control};
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{
@@ -164,19 +164,21 @@ impl State {
         self.faults.plan.count(met);
     }
 
-    /// Passes the current partitions and link delays to the kernel.
-    pub(in crate::execution) fn set_links(&self) {
-        let machines = || (0..self.topology.body().0).map(NodeId);
-        for from in machines() {
-            for to in machines().filter(|to| *to != from) {
-                let sender = self.topology.kernel_id(from);
-                let receiver = self.topology.kernel_id(to);
-                control::connect(sender, receiver, self.is_connected(from, to));
-                if !self.input.is_first_run() {
-                    control::slow_link(sender, receiver, self.faults.links.slowness(from, to));
-                }
-            }
-        }
+    /// Passes the case's current partitions and link delays to the kernel.
+    fn set_links(&self) {
+        let Self { topology, faults, input, .. } = self;
+        let end = if input.test.relays_clients() { topology.client(0) } else { topology.body() };
+        let exposed = Vec::from_iter((0..end.0).map(NodeId));
+        let ids = |side: Vec<_>| side.into_iter().map(|id| topology.kernel_id(id)).collect();
+        let partitions = faults.links.blocked(&exposed).into_iter().map(|[senders, receivers]| {
+            Partition { senders: ids(senders), receivers: ids(receivers) }
+        });
+        control::set_partitions(partitions.collect());
+
+        let delays = faults.links.slow_links().filter(|(from, to)| from != to).map(|(from, to)| {
+            ((topology.kernel_id(from), topology.kernel_id(to)), faults.links.slowness(from, to))
+        });
+        control::set_slow_links(delays.collect());
     }
 
     /// Returns whether neither a fault of the case nor the script has partitioned a link.

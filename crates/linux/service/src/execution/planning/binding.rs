@@ -135,7 +135,7 @@ impl State {
         let case = &order.job.case;
         control::reseed(case.seed.0);
         control::set_conditions(case.network.clone(), case.sync);
-        self.faults.links = Links::new(&case.network, 0, self.topology.kernel_ids().count());
+        self.faults.links = Links::from_config(&case.network, 0);
         self.startup.end();
 
         // Schedule all of its calls and faults.

@@ -140,7 +140,6 @@ impl SharedRun {
                 state.act_on_link(other, node, action);
             }
         }
-        state.set_links();
     }
 
     /// Undoes what the script has done to the machines and links.
@@ -258,8 +257,9 @@ impl State {
 
     fn act_on_link(&mut self, from: NodeId, to: NodeId, action: LinkAction) {
         self.faults.scripted.apply(from, to, action);
-        let is_held = self.faults.scripted.is_held(from, to);
-        control::hold(self.topology.kernel_id(from), self.topology.kernel_id(to), is_held);
+        let [sender, receiver] = [from, to].map(|node| self.topology.kernel_id(node));
+        control::connect(sender, receiver, !self.faults.scripted.is_partitioned(from, to));
+        control::hold(sender, receiver, self.faults.scripted.is_held(from, to));
         self.topology[from].allow_startup();
     }
 

@@ -5,7 +5,7 @@ use crate::execution::state::trace::Trace;
 use crate::kinds::pick;
 use crate::scenario::event::EventData;
 use node::{NodeId, Rng};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use world::parts::Syscall;
 use world::{Address, Edge, EventKind, FaultKind, Origin};
 
@@ -57,14 +57,13 @@ impl Sample {
     /// Returns the node that has sent to the most other nodes. Of several, this is the one with the
     /// most system calls.
     pub(super) fn leader(&self, trace: &Trace, nodes: usize) -> NodeId {
-        let mut work: BTreeMap<NodeId, (u64, usize)> = BTreeMap::new();
+        let mut work: BTreeMap<NodeId, (BTreeSet<NodeId>, usize)> = BTreeMap::new();
         for Site { node, peer, syscall, .. } in self.sites(trace) {
             let (peers, writes) = work.entry(node).or_default();
-            let peer = peer.filter(|peer| peer.index() < nodes);
-            *peers |= peer.map_or(0, |peer| 1 << peer.0);
+            peers.extend(peer.filter(|peer| peer.index() < nodes));
             *writes += 1 + usize::from(syscall != Syscall::Send);
         }
-        let busiest = work.iter().max_by_key(|(_, (peers, calls))| (peers.count_ones(), *calls));
+        let busiest = work.iter().max_by_key(|(_, (peers, calls))| (peers.len(), *calls));
         busiest.map_or(self.to, |(node, _)| *node)
     }
 

@@ -61,12 +61,11 @@ impl Adversary {
         let heal_origin = origins.add(Origin::Heal);
 
         let network = case.map(|case| case.network.clone()).unwrap_or_default();
-        let machines = nodes + case.map_or(0, |case| case.clients.count.into());
         Self {
             plan: Plan::new(case.map_or(&[], |case| &case.faults), &mut origins),
             origins,
             heal_origin,
-            links: Links::new(&network, 0, machines),
+            links: Links::from_config(&network, 0),
             scripted: ScriptedFaults::default(),
             service: ServiceFaults::default(),
             rollout: Rollout::default(),

@@ -17,7 +17,7 @@ use node::NodeId;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::{Index, IndexMut, Range, RangeInclusive};
 use world::Faults;
-use world::case::MAX_NODES;
+use world::case::MAX_MACHINES;
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
@@ -38,6 +38,8 @@ pub(in crate::execution) struct Topology {
     /// The name of each node's group.
     names: Vec<Name>,
     machines: Vec<Machine>,
+    /// The node that runs on each of the kernel's machines, by that machine's id.
+    by_kernel_id: Vec<Option<NodeId>>,
     clients: Vec<kernel::Id>,
     tester: Option<NodeId>,
     /// Whether the body has a column, as it does once it has a script.
@@ -69,6 +71,7 @@ impl Topology {
             groups: Vec::new(),
             names: Vec::new(),
             machines: Vec::new(),
+            by_kernel_id: Vec::new(),
             clients: Vec::new(),
             tester: None,
             has_script: false,
@@ -86,10 +89,11 @@ impl Topology {
     pub(super) fn add_group(&mut self, name: &str, count: RangeInclusive<u16>, input: &Input) {
         debug_assert!(!self.has_group(name), "{name} is declared twice");
         if input.is_first_run() {
-            self.add_nodes(vec![Name(name.to_owned()); usize::from(*count.end())], input);
+            let added = usize::from(*count.end());
+            let total = self.names.len() + added;
+            assert!(total <= MAX_MACHINES, "{name}: expected at most {MAX_MACHINES} machines");
+            self.add_nodes(vec![Name(name.to_owned()); added], input);
         }
-
-        assert!(self.names.len() <= MAX_NODES, "{name}: expected at most {MAX_NODES} machines");
         self.groups.push(Group::new(name, count));
     }
 
@@ -98,7 +102,10 @@ impl Topology {
         self.names.extend(names);
         for index in self.machines.len()..self.names.len() {
             let node = NodeId(index as u16);
-            self.machines.push(Machine::new(node, &role(&self.names, node), ip(index), input));
+            let machine = Machine::new(node, &role(&self.names, node), ip(index), input);
+            self.by_kernel_id.resize(machine.id.0, None);
+            self.by_kernel_id.push(Some(node));
+            self.machines.push(machine);
         }
     }
 
@@ -128,10 +135,11 @@ impl Topology {
         debug_assert!(self.tester.is_none(), "a run has one tester");
         self.tester = Some(tester);
 
-        let machine = &mut self[tester];
+        let machine = &mut self.machines[tester.index()];
         machine.up = true;
         machine.incarnation = 1;
         if input.is_first_run() {
+            self.by_kernel_id.swap(machine.id.0, kernel::Id::TEST.0);
             machine.id = kernel::Id::TEST;
             machine.ip = control::ip(kernel::Id::TEST);
         }
@@ -141,11 +149,16 @@ impl Topology {
     /// clients.
     ///
     /// # Errors
-    /// If one of the test's own nodes has the tester's name.
+    /// If one of the test's own nodes has the tester's name, or if they leave no room for it.
     pub(in crate::execution) fn declare_tester(&mut self) -> Result<(), String> {
         if self.tester.is_none() {
             if !self.named(TESTER).is_empty() {
                 return Err(format!("a test without clients runs on {TESTER:?}: rename that node"));
+            }
+            if self.names.len() == MAX_MACHINES {
+                return Err(format!(
+                    "a test without clients needs one of the {MAX_MACHINES} machines"
+                ));
             }
             self.groups.push(Group::new(TESTER, 1..=1));
         }
@@ -235,20 +248,23 @@ impl Topology {
 
     /// Returns the kernel's machine of a node, a client or the script.
     pub(in crate::execution) fn kernel_id(&self, id: NodeId) -> kernel::Id {
-        self.kernel_ids().nth(id.index()).unwrap_or(kernel::Id::TEST)
+        match id.index().checked_sub(self.machines.len()) {
+            None => self[id].id,
+            Some(client) => self.clients.get(client).copied().unwrap_or(kernel::Id::TEST),
+        }
     }
 
     /// Returns the node that runs on a kernel machine, or `None` for a client's or the harness's.
     pub(in crate::execution) fn node_of(&self, machine: kernel::Id) -> Option<NodeId> {
-        let index = self.machines().position(|own| own.id == machine)?;
-        Some(NodeId(index as u16))
+        *self.by_kernel_id.get(machine.0)?
     }
 
     /// Returns the column of a node, a client or the script. A body without a script has none.
     pub(in crate::execution) fn column(&self, machine: kernel::Id) -> Option<NodeId> {
-        let script = self.has_script.then_some(kernel::Id::TEST);
-        let index = self.kernel_ids().chain(script).position(|id| id == machine)?;
-        Some(NodeId(index as u16))
+        self.node_of(machine).or_else(|| match self.clients.iter().position(|id| *id == machine) {
+            Some(client) => Some(self.client(client as u16)),
+            None => (self.has_script && machine == kernel::Id::TEST).then(|| self.body()),
+        })
     }
 
     /// Returns the address at which a node's server listens.
