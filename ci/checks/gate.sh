@@ -21,7 +21,7 @@ check_lint() {
   rustfmt --edition 2024 --check tests/benchmarks/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
     tests/{benchmarks/stateright,systems/antithesis}/src/main.rs crates/linux/kernel/loader/main.rs tests/systems/programs/packaged.rs \
     examples/services/{redis-payments,postgres-transfers,raft-kv}/*/*.rs tests/benchmarks/service-search/{src/lib,tests/*/main}.rs \
-    tests/benchmarks/three-way/{src/bin,tests}/*.rs examples/async-crates/*/*.rs \
+    tests/benchmarks/{three-way/{src/bin,tests},axum-store/{src,tests}}/*.rs examples/async-crates/*/*.rs \
     tests/systems/allocators/{build,src/lib,tests/{je,mi}malloc}.rs examples/services/rumqttd/tests/*.rs tests/released/*.rs \
     examples/job-queues/apalis/adapter.rs examples/systems/sagas/*/{main,faults}.rs tests/systems/{coverage/trials,races/{races,oneshot_free},races/*/tests/*}.rs
   shellcheck .ci/run ci/check ci/*/*.sh tests/systems/images/{,*/}*.sh crates/linux/image/tests/tool.sh \

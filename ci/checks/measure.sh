@@ -187,11 +187,45 @@ check_benchmarks() {
   step cargo bench -p benches --bench peers
 }
 
+# Usage: ci/check simulators [COMMIT]
 # Runs one tokio service on Tribunal, turmoil and madsim with equal traffic, and prints the CPU time
-# of a case at four sizes. ROUNDS, by default 3, is the number of times that they take turns.
+# of a case at four sizes. Then does so for an axum service with all defaults, also at COMMIT.
+# ROUNDS, by default 3, is the number of times that they take turns.
 check_simulators() {
+  need jq python3
   enter_copy tests/benchmarks/three-way
   python3 -B compare.py "$root/ci/cpu.py"
+  time_defaults "$@"
+}
+
+# Prints the CPU time of a case of the axum service. Usage: time_defaults [COMMIT]
+time_defaults() {
+  local cases=300 side seconds round
+  local -A checkouts=([checkout]=$root) programs=() packages=()
+  if [ $# -gt 0 ]; then
+    checkouts[$1]=$(mktemp -d -p "$work")
+    git -C "$root" archive "$1" | tar -x -C "${checkouts[$1]}"
+  fi
+
+  for side in "${!checkouts[@]}"; do
+    enter_copy tests/benchmarks/axum-store "${checkouts[$side]}"
+    packages[$side]=$PWD
+    # A newer compiler may deny what an earlier commit does.
+    programs[$side]=$(RUSTFLAGS=--cap-lints=allow cargo test --test trial --no-run \
+      --message-format=json-render-diagnostics | jq -r '.executable // empty')
+  done
+
+  echo 'axum with all defaults | operations per case | CPU ms per case'
+  for ((round = 0; round < ${ROUNDS:-3}; round++)); do
+    for side in "${!checkouts[@]}"; do
+      cd "${packages[$side]}" || return
+      seconds=$(CARGO_MANIFEST_DIR=$PWD TRIBUNAL_SEEDS=$cases TRIBUNAL_JOBS=1 TRIBUNAL_CAMPAIGN=1 \
+        python3 -B "$root/ci/cpu.py" output "${programs[$side]}" --nocapture) || fail "$(<output)"
+      sed -nE 's/^ +tried .* of ([0-9]+) operations.*/\1/p' output |
+        awk -v side="$side" -v ms="${seconds}e3" -v cases=$cases \
+          '{ printf "%s | %.0f | %.1f\n", side, $1 / cases, ms / cases }'
+    done
+  done
 }
 
 # The service template's failure must shrink to a case with the same digest in both of its profiles.
@@ -328,6 +362,7 @@ check_compare() {
   export -f install_staged readme_test readme_tour
   # An earlier commit may fail on shared inputs that were added since, so neither side reads them.
   unset CARGO_TARGET_DIR TRIBUNAL_SHARED
+  export RUSTFLAGS=--cap-lints=allow # a newer compiler may deny what an earlier commit does
   for side in "old:$1" new:HEAD; do
     git clone --quiet --no-checkout . "$work/${side%%:*}"
     git -C "$work/${side%%:*}" checkout --quiet "$(git rev-parse "${side#*:}")"

@@ -28,7 +28,7 @@ class Size:
 SIZES = [
     Size("small", cases=200),
     Size("busy", cases=12),
-    Size("idle", cases=1),
+    Size("idle", cases=4),
     # Each simulator takes its own time to notice a dead peer.
     Size("crashes", cases=200, tolerance=0.1, has_crashes=True),
 ]

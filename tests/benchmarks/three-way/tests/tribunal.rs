@@ -71,23 +71,23 @@ async fn run(trial: Trial, at_least: Duration, outages: &[(Duration, Duration)])
 }
 
 // A quarter of the cases have fewer than `calls` requests. The means are 30 and 1,000.
-#[tribunal::test(faults = "none", flavor = "current_thread", calls = 34, shared_statics = ["MESSAGES"])]
+#[tribunal::test(faults = "none", calls = 34, shared_statics = ["MESSAGES"])]
 async fn small(trial: Trial) {
     run(trial, Duration::ZERO, &[]).await;
 }
 
-#[tribunal::test(faults = "none", flavor = "current_thread", calls = 1142, shared_statics = ["MESSAGES"])]
+#[tribunal::test(faults = "none", calls = 1142, shared_statics = ["MESSAGES"])]
 async fn busy(trial: Trial) {
     run(trial, Duration::ZERO, &[]).await;
 }
 
-#[tribunal::test(faults = "none", flavor = "current_thread", calls = 34, shared_statics = ["MESSAGES"])]
+#[tribunal::test(faults = "none", calls = 34, shared_statics = ["MESSAGES"])]
 async fn idle(trial: Trial) {
     run(trial, Duration::from_secs(600), &[]).await;
 }
 
 // The faults are scripted, because the peers must have the same ones.
-#[tribunal::test(faults = "none", flavor = "current_thread", calls = 34, shared_statics = ["MESSAGES"])]
+#[tribunal::test(faults = "none", calls = 34, shared_statics = ["MESSAGES"])]
 async fn crashes(trial: Trial) {
     run(trial, Duration::from_secs(3), &OUTAGES).await;
 }
