@@ -2,8 +2,10 @@
 
 use crate::green::reports;
 use crate::{Ask, asks, count, counted};
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::time::sleep;
@@ -56,6 +58,26 @@ reports!(a_message_passes_through_a_thousand_machines, {faults: "none", seeds: 1
         socket.send_to(b"", machines[0].address()).await.expect("a route");
         let (_, sender) = socket.recv_from(&mut [0; 64]).await.expect("an answer");
         assert_eq!(sender, machines[999].address());
+        Verdict::Holds
+    },
+    ["HOLDS"]);
+
+// Threads that share a heap of glibc's would see addresses that depend on the environment.
+reports!(each_machine_of_a_crowd_has_its_own_heap, {faults: "none", seeds: 1}, {},
+    async |trial: Trial| {
+        const HEAP_SIZE: usize = 64 << 20;
+        let heaps = Arc::new(Mutex::new(BTreeSet::new()));
+        for machine in trial.nodes("peer", 300..=300) {
+            let heaps = heaps.clone();
+            machine.serve(move |address| {
+                // A small block could be one that another thread has allocated, and this one freed.
+                let block = std::hint::black_box(vec![0_u8; 4096]);
+                heaps.lock().expect("no node panics").insert(block.as_ptr().addr() / HEAP_SIZE);
+                relay(address, None)
+            });
+        }
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(heaps.lock().expect("no node panics").len(), 300);
         Verdict::Holds
     },
     ["HOLDS"]);

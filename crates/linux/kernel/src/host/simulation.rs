@@ -198,7 +198,9 @@ pub(super) fn prepare(config: &Config) {
     // SAFETY: `mallopt` only sets parameters. With these, `malloc` never opens a file while it
     // holds a lock, and its addresses do not depend on the number of cores.
     TUNE_MALLOC.call_once(|| unsafe {
-        libc::mallopt(libc::M_ARENA_MAX, 256);
+        // Further threads would share the main arena, whose contents depend on the environment.
+        // Linux's default limit on memory maps allows fewer threads than this.
+        libc::mallopt(libc::M_ARENA_MAX, 1 << 14);
         // Otherwise each thread's arena grows by one page at a time, with a system call each.
         libc::mallopt(libc::M_TOP_PAD, 1 << 20);
         libc::mallopt(libc::M_TRIM_THRESHOLD, i32::MAX);

@@ -24,7 +24,7 @@ pub const CASE_VERSION: u32 = 2;
 pub const MAX_NODES: usize = 64;
 
 /// The maximum number of machines in any case, not counting clients. A service's have threads,
-/// and Linux by default gives a process enough memory maps for about 30,000 of those.
+/// and Linux by default gives a process enough memory maps for about 16,000 of those.
 pub const MAX_MACHINES: usize = 1024;
 
 /// The maximum number of clients in a case. It is limited because a stream network keeps state for

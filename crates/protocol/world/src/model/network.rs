@@ -291,6 +291,14 @@ impl Network {
         blocked
     }
 
+    /// Returns a key that is equal for the machines that all partitions treat alike.
+    pub fn sides_of(&self, machine: NodeId) -> impl Ord + use<> {
+        let side = |Cut { sides, .. }: &Cut| {
+            (sides.cut_off.contains(&machine), sides.bridges.contains(&machine))
+        };
+        Vec::from_iter(self.cuts.iter().map(side))
+    }
+
     /// Iterates over the links that have a slow-link fault, each as its sender and its receiver.
     pub fn slow_links(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
         self.slow.iter().map(|slow| (slow.from, slow.to))

@@ -4,6 +4,9 @@ use std::time::Duration;
 use world::Kind;
 use world::parts::Sides;
 
+/// The number of machines above which a side of a partition is halved.
+const LARGE_SIDE: usize = 16;
+
 pub(super) fn shorter(time: Duration) -> Vec<Duration> {
     let millis = time.as_millis() as u64;
     let mut candidates: Vec<Duration> =
@@ -38,9 +41,11 @@ pub(crate) fn simpler(kind: &Kind) -> Vec<Kind> {
         Kind::Cut { nodes, direction, lasts } if nodes.len() > 1 => {
             // A bridge is listed twice, and joins the other side when both entries go.
             let Sides { cut_off, bridges } = Sides::of(nodes);
-            for gone in cut_off.iter().chain(&bridges) {
-                let nodes = Vec::from_iter(nodes.iter().copied().filter(|node| node != gone));
-                if !Sides::of(&nodes).cut_off.is_empty() {
+            // A large side would take too long to shrink one machine at a time.
+            let size = if cut_off.len() > LARGE_SIDE { cut_off.len().div_ceil(2) } else { 1 };
+            for gone in cut_off.chunks(size).chain(bridges.chunks(1)) {
+                if cut_off.iter().any(|node| !gone.contains(node)) {
+                    let nodes = nodes.iter().copied().filter(|node| !gone.contains(node)).collect();
                     found.push(Kind::Cut { nodes, direction: *direction, lasts: *lasts });
                 }
             }

@@ -347,8 +347,10 @@ impl Cluster for State {
             // Another fault may be placed relative to this one, as in "at the node's second sync
             // after the crash". A node that is stopped counts those calls from its restart, so
             // its next boot arms such faults.
-            for node in self.topology.nodes().filter(|node| !stopped.contains(node)) {
-                self.arm(CountFrom::Fault { origin, node });
+            for node in self.nodes_counting_from(origin) {
+                if !stopped.contains(&node) {
+                    self.arm(CountFrom::Fault { origin, node });
+                }
             }
             self.reach(origin, Moment::Start);
         }

@@ -14,6 +14,7 @@ use crate::scenario::event::EventData;
 use kernel::{Action, Fate, Loss, PacketFault, PacketTrigger, Trigger, Unsynced, control};
 use node::{NodeId, mix};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use world::parts::{Lost, Syscall, Tag, nanos};
 use world::{Address, EventKind, Kind, Origin, Place};
 
@@ -78,6 +79,17 @@ impl State {
                 }
             }
         }
+    }
+
+    /// Returns the nodes that have a fault whose place counts from `start`.
+    pub(super) fn nodes_counting_from(&self, start: Origin) -> BTreeSet<NodeId> {
+        let faults = self.input.case().into_iter().flat_map(|case| &case.faults);
+        let nodes = faults.filter_map(|fault| match fault.place {
+            Place::Effect { node, origin, .. } if origin == Some(start) => Some(node),
+            Place::Message(Address { from, origin, .. }) if origin == start => Some(from),
+            _ => None,
+        });
+        nodes.filter(|node| self.topology.is_node(*node)).collect()
     }
 
     /// Returns which writes a node's power loss discards: those that the case selects, or else

@@ -7,10 +7,11 @@
 use crate::evidence::Fact;
 use crate::execution::state::State;
 use crate::execution::state::failovers::EndedCall;
+use crate::execution::state::machine::Machine;
 use crate::execution::state::trace::Transfer;
 use crate::scenario::roles::CallRole;
 use node::NodeId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use world::EventKind;
 
 impl State {
@@ -29,12 +30,11 @@ impl State {
     /// Passes a finished call to `state::failovers`. Returns `None` if the call says nothing about
     /// a failover, as when its client cannot reach its server.
     fn watch_failover(&mut self, id: u32, is_answered: bool) -> Option<()> {
-        let out = Vec::from_iter(self.topology.nodes().filter(|node| self.is_out(*node)));
-
         // A generated case numbers its calls in order, so try the index `id` before searching.
         let calls = &self.input.case()?.calls;
         let mut candidates = calls.get(id as usize).into_iter().chain(calls);
         let call = candidates.find(|call| call.id == id)?;
+        let out = self.machines_out();
 
         // The kind of a call is its role, or the first word of its operation, such as `Put`.
         let kind = match self.input.test.servers() {
@@ -91,20 +91,44 @@ impl State {
         }
     }
 
-    /// Returns whether a machine of a replicated group cannot take part in it.
-    fn is_out(&self, node: NodeId) -> bool {
-        let mut members = self.topology.members(node);
-        if members.len() < 2 {
-            return false;
+    /// Returns the machines of replicated groups that cannot take part in them.
+    fn machines_out(&self) -> Vec<NodeId> {
+        let has_cuts = self.faults.links.has_cuts() || self.faults.scripted.affects_links();
+        if !has_cuts && !self.topology.machines().any(Machine::is_halted) {
+            return Vec::new();
         }
 
-        // Count only running members: a standby is not out just because its primary has stopped.
-        members.retain(|member| !self.topology[*member].is_halted());
-        let is_linked = |other: &&NodeId| {
-            **other == node || self.is_connected(node, **other) && self.is_connected(**other, node)
+        let groups = self.topology.groups().iter().map(|group| self.topology.named(&group.name));
+        let mut out = Vec::new();
+        for members in groups.filter(|members| members.len() > 1) {
+            // A standby is not out just because its primary has stopped.
+            let (halted, running): (Vec<_>, Vec<_>) =
+                members.into_iter().partition(|member| self.topology[*member].is_halted());
+            out.extend(halted);
+            out.extend(self.without_majority(&running));
+        }
+        out.sort();
+        out
+    }
+
+    /// Returns those of these machines that reach at most half of them, counting themselves.
+    fn without_majority(&self, machines: &[NodeId]) -> Vec<NodeId> {
+        // The machines on the same side of every partition reach the same ones, so only one of them
+        // is looked at. A script can cut single links.
+        let mut sides: BTreeMap<_, Vec<NodeId>> = BTreeMap::new();
+        for &node in machines {
+            let alone = self.faults.scripted.affects_links().then_some(node);
+            sides.entry((self.faults.links.sides_of(node), alone)).or_default().push(node);
+        }
+
+        let are_linked = |one, other| {
+            one == other || self.is_connected(one, other) && self.is_connected(other, one)
         };
-        self.topology[node].is_halted()
-            || 2 * members.iter().filter(is_linked).count() <= members.len()
+        let is_minority = |side: &&Vec<NodeId>| {
+            let reached = sides.values().filter(|other| are_linked(side[0], other[0]));
+            2 * reached.map(Vec::len).sum::<usize>() <= machines.len()
+        };
+        sides.values().filter(is_minority).flatten().copied().collect()
     }
 
     /// Returns the groups whose members have exchanged data, and the longest failover, as facts.

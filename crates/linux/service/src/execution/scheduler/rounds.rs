@@ -226,6 +226,9 @@ impl Scheduler {
 
     /// Takes out a minority of the nodes, or sometimes all but the victim and one other.
     async fn take_out_others(&mut self, victim: NodeId) {
+        /// Each node gets a fault of its own, and hundreds of those would make a case slow.
+        const MAX_OTHERS: usize = 16;
+
         let mut others = self.available();
         let leader = self.responder.filter(|_| self.has_leader);
         others.retain(|node| *node != victim && Some(*node) != leader);
@@ -237,7 +240,7 @@ impl Scheduler {
         let is_minority = self.chance(odds::LAGGING_MINORITY);
         let count = if is_minority { nodes / 2 } else { nodes.saturating_sub(2) };
 
-        for _ in 0..count {
+        for _ in 0..count.min(MAX_OTHERS) {
             let node = self.pick(&others);
             let kind = self.pick(&kinds);
             let Some((node, kind)) = node.zip(kind) else { return };

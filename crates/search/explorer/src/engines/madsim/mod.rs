@@ -47,7 +47,7 @@ pub fn judge(
     recording: bool,
 ) -> (Outcome, Record) {
     let case = parse_case(scenario.erased(), case).map_err(|error| error.with_line(case));
-    match case.and_then(|case| case.check().map(|()| case)) {
+    match case.and_then(|case| case.check().and(case.check_for_protocol()).map(|()| case)) {
         Ok(case) => scenario.erased().run_on_madsim(&case, streams, recording),
         Err(reason) => (Outcome::unknown(reason), Record::default()),
     }

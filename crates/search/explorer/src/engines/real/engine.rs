@@ -100,7 +100,7 @@ impl Engine for Real {
     }
 
     fn judge(&self, scenario: &dyn Erased, case: &AnyCase, recording: bool) -> (Outcome, Record) {
-        match case.check() {
+        match case.check().and(case.check_for_protocol()) {
             Ok(()) => self.run(scenario, case, recording),
             Err(reason) => (Outcome::unknown(reason), Record::default()),
         }
