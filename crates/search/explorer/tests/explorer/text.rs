@@ -158,7 +158,7 @@ fn a_case_of_version_1_is_read_literally() {
 }
 
 #[test]
-fn a_case_can_name_machine_500_although_it_cannot_run() {
+fn a_case_can_name_machine_500_although_no_protocol_runs_it() {
     let scenario = Echo(());
     let mut case = case_of_seed(&scenario, Seed(1), &CaseOptions::default());
     let node = NodeId(500);
@@ -177,6 +177,7 @@ fn a_case_can_name_machine_500_although_it_cannot_run() {
         (0..).zip(kinds).map(|(id, kind)| Fault { id, place: place.clone(), kind }).collect();
     assert_eq!(repro::survives(&case), Ok(()));
 
+    case.faults.clear();
     let text = Repro::open(&Anomaly::new("echo", "always", ""), 0, &case).to_text().unwrap();
     assert_eq!(toml::from_str::<Repro<_>>(&text).map(|repro| repro.case), Ok(case));
     let error = repro::parse(&scenario, Path::new("it"), &text).expect_err("it is too large");
