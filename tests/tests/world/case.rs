@@ -268,7 +268,7 @@ fn a_case_that_makes_no_sense_is_refused_by_name() {
     good().check().expect("good");
     refused(&|c| c.version = 3, "version 3");
     refused(&|c| c.nodes.clear(), "nodes: found 0");
-    refused(&|c| c.nodes = vec![vec![]; 65], "nodes: found 65");
+    refused(&|c| c.nodes = vec![vec![]; 1025], "nodes: found 1025");
     refused(&|c| c.heal_at = ms(3000), "heal_at");
     refused(&|c| c.network.fastest = ms(50), "network.fastest");
     refused(&|c| c.clients.count = 60_000, "clients.count");
