@@ -2,7 +2,8 @@
 //!
 //! The member leaves during an update, and the others play an ordinary round (see `failover_run`)
 //! without it. That round can restart a server whose log contains the removal. Then the member
-//! joins again, and later is the victim of a round of its own.
+//! joins again, and later is the victim of a round of its own. In a Rust test it may instead return
+//! at once, while the cluster may still be busy with its removal.
 //!
 //! This file only times the fault. `faults::operator` carries it out, in a replay too.
 
@@ -41,11 +42,30 @@ impl Scheduler {
         }
     }
 
-    /// Lets a member leave, plays a round without it, and lets it join again.
+    /// Lets a member leave and join again.
     pub(super) async fn replacement_round(&mut self) {
         let Some(member) = self.pick_member() else { return };
         self.refill_calls();
 
+        if self.shared.test().policy().runs_many_cases && self.chance(odds::RETURN_AT_ONCE) {
+            self.add_own(Kind::Replace { node: member, away: Duration::ZERO }).await;
+        } else {
+            self.play_absence(member).await;
+        }
+        self.accompany(member, |state| !state.topology.membership.is_changing()).await;
+
+        if self.shared.has_joined(member) {
+            if self.chance(odds::LEAN_ON_JOINER) {
+                self.lean_on(member).await;
+            }
+            self.ask(Role::Read, member).await;
+            self.persist(Role::Update).await;
+            self.grant_turn(member);
+        }
+    }
+
+    /// Lets a member leave, plays a round without it, and tells it to join again.
+    async fn play_absence(&mut self, member: NodeId) {
         let away = Duration::from_nanos(self.limit);
         self.add_own(Kind::Replace { node: member, away }).await;
         let has_left = |state: &State| state.topology.membership.is_stopped(member);
@@ -66,16 +86,6 @@ impl Scheduler {
 
         self.refill_calls();
         self.decide(recall_member).await;
-        self.accompany(member, |state| !state.topology.membership.is_changing()).await;
-
-        if self.shared.has_joined(member) {
-            if self.chance(odds::LEAN_ON_JOINER) {
-                self.lean_on(member).await;
-            }
-            self.ask(Role::Read, member).await;
-            self.persist(Role::Update).await;
-            self.grant_turn(member);
-        }
     }
 
     /// Takes out the likely leader before any call has given the new member a reason to catch up.

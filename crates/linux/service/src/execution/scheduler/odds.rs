@@ -94,6 +94,8 @@ pub(super) const ADMIN_WHILE_OUT: Percent = Percent(40);
 pub(super) const ROUND_BEFORE_REPLACEMENT: Percent = Percent(30);
 /// The member that is replaced is the likely leader.
 pub(super) const REPLACE_LEADER: Percent = Percent(50);
+/// It joins again as soon as it has left, without a round in between.
+pub(super) const RETURN_AT_ONCE: Percent = Percent(40);
 /// Another member is briefly taken out while one leaves or joins.
 pub(super) const HIT_CHANGE: Percent = Percent(20);
 /// Another member is taken out right after a removal, before the next update.
