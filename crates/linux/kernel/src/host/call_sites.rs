@@ -5,7 +5,7 @@
 //! addresses that the code under test sees. So the lists get their capacity before the run, and
 //! once one is full, later events get no stack. The stacks are resolved only after the run.
 
-use super::frames::{Frame, Source, object_at, program_file, resolve};
+use super::frames::{Frame, Source, object_at, program_file, resolve, sources};
 use super::stacks::{Stack, capture, lock};
 use crate::os::symbols::{Place, name_first_own};
 use crate::sources::is_harness_source;
@@ -105,8 +105,8 @@ pub(crate) fn stop_places(project: &Path, count: usize) -> BTreeMap<usize, Strin
 /// [`Config::backtraces`]: crate::Config::backtraces
 pub fn source_lines(package: &Path, folders: &[&str]) -> BTreeMap<u64, String> {
     let line_at = |address: usize| {
-        let mut sources = resolve(address).into_iter().filter_map(|frame| frame.source);
-        sources.find_map(|Source { file, line }| own_line(package, folders, &file, line))
+        let mut lines = sources(address).into_iter();
+        lines.find_map(|Source { file, line }| own_line(package, folders, &file, line))
     };
 
     // Resolving is slow, and most stacks share their addresses.

@@ -29,6 +29,19 @@ pub(super) struct Object {
     symbol: Option<&'static CStr>,
 }
 
+impl Source {
+    fn of(symbol: &backtrace::Symbol) -> Option<Self> {
+        Some(Self { file: symbol.filename()?.to_owned(), line: symbol.lineno()? })
+    }
+}
+
+impl Object {
+    /// Returns whether it is a library, whose debug information can take seconds to read.
+    fn is_library(&self) -> bool {
+        object_at(resolve as *const () as usize).is_some_and(|own| own.start != self.start)
+    }
+}
+
 impl Frame {
     /// Returns its function's [`home`], without the prefix of Tribunal's published crates.
     pub(super) fn path(&self) -> &str {
@@ -71,20 +84,29 @@ pub(super) fn object_at(address: usize) -> Option<Object> {
 pub(super) fn resolve(address: usize) -> Vec<Frame> {
     let mut frames = Vec::new();
     let Some(object) = object_at(address) else { return frames };
-    if object_at(resolve as *const () as usize).is_some_and(|own| own.start != object.start) {
-        // Reading a system library's debug information can take seconds.
+    if object.is_library() {
         let function = object.symbol.map(|name| name.to_string_lossy().into_owned());
         frames.extend(function.map(|function| Frame { function, source: None }));
     } else {
         backtrace::resolve(std::ptr::without_provenance_mut(address), |symbol| {
-            let source = symbol.filename().map(Path::to_owned).zip(symbol.lineno());
-            let source = source.map(|(file, line)| Source { file, line });
+            let source = Source::of(symbol);
             if let Some(name) = symbol.name() {
                 frames.push(Frame { function: plain_name(&format!("{name:#}")), source });
             }
         });
     }
     frames
+}
+
+/// Returns the lines that [`resolve`] would, without its slow demangling of names.
+pub(super) fn sources(address: usize) -> Vec<Source> {
+    let mut sources = Vec::new();
+    if object_at(address).is_some_and(|object| !object.is_library()) {
+        backtrace::resolve(std::ptr::without_provenance_mut(address), |symbol| {
+            sources.extend(symbol.name().and(Source::of(symbol)));
+        });
+    }
+    sources
 }
 
 /// Returns a source file's path from its package root, or `None` for std and the harness.

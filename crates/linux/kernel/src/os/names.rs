@@ -37,6 +37,11 @@ impl<'a> Crate<'a> {
     }
 }
 
+/// Returns whether a v0-mangled path is that of a closure or an `async` block.
+pub(crate) fn is_closure(path: &[u8]) -> bool {
+    path.starts_with(b"NC") || path.starts_with(b"INC")
+}
+
 /// Splits off a disambiguator, which is `s`, a number and `_`.
 pub(crate) fn split_hash(name: &[u8]) -> (&[u8], &[u8]) {
     let end = name.iter().position(|byte| *byte == b'_').filter(|_| name.starts_with(b"s"));

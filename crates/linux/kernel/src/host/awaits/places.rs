@@ -6,13 +6,13 @@
 //! pairs them with the file of `drop_in_place`. So the file is taken from the block's *home*: the
 //! function that polls it, whose symbol has the block's name.
 //!
-//! `resolve` takes a return address, and looks up the byte before it. So this module adds 1 to the
+//! `sources` takes a return address, and looks up the byte before it. So this module adds 1 to the
 //! address of an instruction that it wants the line of.
 
 use super::Hit;
-use crate::host::frames::{Source, resolve};
+use crate::host::frames::{Source, sources};
 use crate::os::executable::{Symbol, contains, for_each_symbol, suspension};
-use crate::os::names::without_arguments;
+use crate::os::names::{is_closure, without_arguments};
 use crate::sources::is_user_source;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -78,8 +78,10 @@ impl<'a> Places<'a> {
     /// Returns the lines at a return address, innermost first.
     fn lines_at(&mut self, address: usize) -> &[Line] {
         self.lines.entry(address).or_insert_with(|| {
-            let sources = resolve(address).into_iter().filter_map(|frame| frame.source);
-            sources.map(|Source { file, line }| Line { file, number: line }).collect()
+            sources(address)
+                .into_iter()
+                .map(|Source { file, line }| Line { file, number: line })
+                .collect()
         })
     }
 
@@ -206,8 +208,11 @@ fn find_polls(starts: &BTreeSet<usize>) -> BTreeMap<usize, Poll> {
     let crates = BTreeSet::from_iter(names.values().filter_map(crate_of));
     let mut functions = BTreeMap::new();
     for_each_symbol(|Symbol { name, addresses }| {
-        let is_closure = name.starts_with(b"_R") || contains(name, b"closure$u7d$$u7d$17h");
-        if is_closure && crates.iter().any(|own| contains(name, own.as_bytes())) {
+        let is_block = match name.strip_prefix(b"_R") {
+            Some(path) => is_closure(path),
+            None => contains(name, b"closure$u7d$$u7d$17h"),
+        };
+        if is_block && crates.iter().any(|own| contains(name, own.as_bytes())) {
             functions.insert(without_arguments(&demangle(name)), addresses.start);
         }
     });

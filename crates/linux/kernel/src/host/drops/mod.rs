@@ -13,7 +13,7 @@ use super::steps;
 use super::threads::{InKernel, current};
 use crate::id::Id;
 use crate::os::executable::{Symbol, contains, for_each_symbol};
-use crate::os::names::{Crate, split_hash, split_identifier};
+use crate::os::names::{Crate, is_closure, split_hash, split_identifier};
 use crate::os::raw;
 use libc::{REG_RAX, REG_RIP, ucontext_t};
 use std::cell::Cell;
@@ -176,9 +176,7 @@ fn may_drop_a_closure(mangled: &[u8]) -> bool {
         let function = split_hash(in_core).1.strip_prefix(MODULE)?;
         Some(split_identifier(function)?.1)
     };
-    let Some(dropped @ ([b'N', b'C', ..] | [b'I', b'N', b'C', ..])) = dropped() else {
-        return false;
-    };
+    let Some(dropped) = dropped().filter(|path| is_closure(path)) else { return false };
     Crate::of_path(dropped).is_none_or(|owner| {
         !SKIPPED_CRATES.iter().any(|name| name.trim_end_matches(':').as_bytes() == owner.name)
     })
