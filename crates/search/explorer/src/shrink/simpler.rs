@@ -4,7 +4,7 @@ use std::time::Duration;
 use world::Kind;
 use world::parts::Sides;
 
-/// The number of machines above which a side of a partition is halved.
+/// The number of machines above which a side of a partition is first halved.
 const LARGE_SIDE: usize = 16;
 
 pub(super) fn shorter(time: Duration) -> Vec<Duration> {
@@ -42,8 +42,9 @@ pub(crate) fn simpler(kind: &Kind) -> Vec<Kind> {
             // A bridge is listed twice, and joins the other side when both entries go.
             let Sides { cut_off, bridges } = Sides::of(nodes);
             // A large side would take too long to shrink one machine at a time.
-            let size = if cut_off.len() > LARGE_SIDE { cut_off.len().div_ceil(2) } else { 1 };
-            for gone in cut_off.chunks(size).chain(bridges.chunks(1)) {
+            let large = if cut_off.len() > LARGE_SIDE { &cut_off[..] } else { &[] };
+            let halves = large.chunks(large.len().div_ceil(2).max(1));
+            for gone in halves.chain(cut_off.chunks(1)).chain(bridges.chunks(1)) {
                 if cut_off.iter().any(|node| !gone.contains(node)) {
                     let nodes = nodes.iter().copied().filter(|node| !gone.contains(node)).collect();
                     found.push(Kind::Cut { nodes, direction: *direction, lasts: *lasts });
@@ -89,5 +90,23 @@ pub(super) fn time_mut(kind: &mut Kind) -> Option<&mut Duration> {
         | Kind::DuplicateRequest { after: time }
         | Kind::ClientCrash { after: time } => Some(time),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node::NodeId;
+    use world::fault::Direction;
+
+    #[test]
+    fn a_large_side_is_halved_and_can_still_lose_single_machines() {
+        let cut = |machines: std::ops::Range<u16>| Kind::Cut {
+            nodes: machines.map(NodeId).collect(),
+            direction: Direction::Both,
+            lasts: Duration::from_secs(1),
+        };
+        assert_eq!(simpler(&cut(0..40))[..3], [cut(20..40), cut(0..20), cut(1..40)]);
+        assert_eq!(simpler(&cut(0..4))[0], cut(1..4));
     }
 }
