@@ -281,7 +281,8 @@ impl Network {
                 affected.partition(|machine| cut.sides.cut_off.contains(machine));
             for [senders, receivers] in [[&inside, &outside], [&outside, &inside]] {
                 // A partition treats all machines on one side alike.
-                if let ([from, ..], [to, ..]) = (&senders[..], &receivers[..])
+                if let Some(from) = senders.first()
+                    && let Some(to) = receivers.first()
                     && cut.blocks(*from, *to)
                 {
                     blocked.push([senders.clone(), receivers.clone()]);
@@ -356,6 +357,33 @@ impl Fate {
             Kind::Reorder { by } => self.late = Some(Late::Reorder(nanos(*by))),
             Kind::Duplicate { takes } => self.copy = Some(nanos(*takes)),
             _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_blocked_sides_have_exactly_the_links_that_are_cut() {
+        let machines = Vec::from_iter((0..5).map(NodeId));
+        for direction in [Direction::Both, Direction::Into, Direction::OutOf] {
+            let mut network = Network::from_config(&Config::default(), 0);
+            // Machine 2 is listed twice, and so is a bridge.
+            network.cut(0, &[0, 1, 2, 2].map(NodeId), direction);
+            network.cut(1, &[NodeId(4)], Direction::Into);
+            let blocked = network.blocked(&machines);
+
+            for from in &machines {
+                for to in &machines {
+                    let is_blocked = blocked.iter().any(|[senders, receivers]| {
+                        senders.contains(from) && receivers.contains(to)
+                    });
+                    let is_cut = network.cut_by(*from, *to).is_some();
+                    assert_eq!(is_blocked, is_cut, "{from} to {to}, {direction:?}");
+                }
+            }
         }
     }
 }

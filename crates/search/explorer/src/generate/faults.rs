@@ -337,3 +337,20 @@ fn fate(kind: FaultKind, tail: Duration, c: &mut impl Choices) -> Kind {
         _ => Kind::Reorder { by: c.span(tail / 10) },
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::generate::SeededChoices;
+
+    #[test]
+    fn a_subset_can_have_or_lack_any_node() {
+        let choices = &mut SeededChoices::new(1);
+        let subsets = Vec::from_iter((0..30).map(|_| subset(100, choices)));
+        for node in (0..100).map(NodeId) {
+            assert!(subsets.iter().any(|subset| subset.contains(&node)), "{node}");
+            assert!(subsets.iter().any(|subset| !subset.contains(&node)), "{node}");
+        }
+        assert!(subsets.iter().flatten().all(|node| node.index() < 100));
+    }
+}
