@@ -1,4 +1,4 @@
-//! Spells the names of Rust functions in one way, whichever way rustc has mangled them.
+//! Reads the mangled names of Rust functions, and spells them in one way for both manglings.
 //!
 //! From Rust 1.97 on, rustc uses *v0* mangling by default, whose names say more than the *legacy*
 //! ones. Lists of trusted functions and saved preemptions must match both:

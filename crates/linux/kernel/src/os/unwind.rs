@@ -1,4 +1,4 @@
-//! Finds the caller of a stack frame, from its binary's unwind tables (`.eh_frame`).
+//! Reads a binary's sections and symbols, and finds a stack frame's caller from its `.eh_frame`.
 
 use addr2line::gimli::{self, CfaRule, RegisterRule, UnwindSection as _, X86_64};
 use object::read::elf::{ElfFile64, ElfSymbol64};

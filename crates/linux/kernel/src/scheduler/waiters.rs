@@ -1,5 +1,5 @@
-//! The threads that wait on channels. No operation visits the waiters of other channels, so that a
-//! wake costs about the same in a test with a thousand machines.
+//! The threads that wait on channels. A wake does not visit the waiters of other channels, so it
+//! costs about the same in a test with a thousand machines.
 
 use super::Channel;
 use crate::id::ThreadId;

@@ -13,8 +13,7 @@ use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;
 use kernel::{Action, Fate, Loss, PacketFault, PacketTrigger, Trigger, Unsynced, control};
 use node::{NodeId, mix};
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use world::parts::{Lost, Syscall, Tag, nanos};
 use world::{Address, EventKind, Kind, Origin, Place};
 
