@@ -61,14 +61,17 @@ fn a_check_and_an_act_under_two_locks_shrink_to_one_preemption() {
 }
 
 #[test]
-fn a_closure_of_a_trial_is_stepped_under_pause() {
-    let name = "service::instructions::a_closure_of_a_trial_is_stepped_under_pause";
-    let test = Attribute { faults: "pause", seeds: 1000, ..named(name) };
+fn a_race_in_the_start_of_a_server_is_found() {
+    let name = "service::instructions::a_race_in_the_start_of_a_server_is_found";
+    let test = Attribute { faults: "pause", seeds: 3000, ..named(name) };
     let report = trial_failure(&test, async |trial: Trial| {
-        trial.node("seats").serve(async |address| {
-            give_one_seat();
-            count(address).await
-        });
+        // Few cases have breakpoints at the start, and each machine draws its own preemptions.
+        for name in ["stalls", "circle", "balcony", "gallery"] {
+            trial.node(name).serve(async |address| {
+                give_one_seat();
+                count(address).await
+            });
+        }
         trial.clients(1, asks, counted).await;
         Verdict::Holds
     });

@@ -29,6 +29,9 @@ const HITS: u32 = 3000;
 /// each that counts, so `HITS` would cost as much as thirty other cases. A few hundred cover one
 /// burst of requests, and the next bursts would mostly repeat its paths.
 const SERVER_HITS: [u32; 4] = [200, 400, 400, 1000];
+/// In one of this many of their cases with breakpoints, those wait for no burst, so that they can
+/// find the races of a server's start.
+const START_ONE_IN: u64 = 4;
 /// The maximum number of single steps in a case. That many take about 0.2 s.
 const STEPS: u32 = 24_000;
 
@@ -90,8 +93,10 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let is_scheduled = explorer::is_scheduled(case.seed) && !service.is_solo;
     // The scheduler replaces the calls by its own, so breakpoints could wait for no burst.
     if !is_scheduled && rng.below(odds.breakpoints) == 0 {
-        let since_call = bring_calls_together(case, rng);
+        let burst = bring_calls_together(case, rng);
         let is_cheap = service.runs_programs || service.is_solo;
+        let covers_start = !is_cheap && mix(KEY, case.seed.0).is_multiple_of(START_ONE_IN);
+        let since_call = if covers_start { None } else { burst };
         let budget = if is_cheap { HITS } else { pick(rng, &SERVER_HITS) };
         for node in nodes {
             let breakpoints = Breakpoints { since_call, budget, ..listed_breakpoints(service) };
