@@ -73,11 +73,11 @@ pub(crate) fn local_pid(pid: Pid) -> i32 {
 pub(crate) type ThreadId = usize;
 
 /// The index of an open file. It is never reused within a simulation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) struct FileId(pub(crate) usize);
 
 /// The index of an inode. It is never reused within a simulation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) struct Ino(pub(crate) usize);
 
 /// A name in a directory.

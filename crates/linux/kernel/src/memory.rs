@@ -4,7 +4,7 @@ use crate::errno::{Errno, SysResult, fail};
 use std::os::fd::BorrowedFd;
 
 /// An address in the caller's memory.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub(crate) struct Addr(pub(crate) usize);
 
 impl Addr {

@@ -56,7 +56,7 @@ pub(crate) enum DeadlockWatch {
 }
 
 /// What a thread can wait for.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Channel {
     /// A wake at a futex word in our own process.
     Futex(Addr),
@@ -93,7 +93,7 @@ pub(crate) enum Channel {
 }
 
 /// Identifies a futex word in all the processes that share it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum FutexKey {
     /// An address in the address space with this id.
     Memory(u64, Addr),
