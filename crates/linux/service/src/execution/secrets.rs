@@ -212,7 +212,8 @@ impl Secrets {
     }
 
     fn of(all: &[(&str, &str)], hosts: &[String], readings: &[Reading]) -> Self {
-        let starts = vec![false; 1 << START_BITS];
+        // Each case builds this, and most tests have no secrets.
+        let starts = if all.is_empty() { Vec::new() } else { vec![false; 1 << START_BITS] };
         let mut secrets = Self {
             values: Vec::new(),
             starts,

@@ -42,6 +42,9 @@ const C_ALLOCATOR: [&str; 6] =
 /// Parts of the names of a coverage build's constructors, which open its report.
 const PROFILER: [&str; 2] = ["llvm_profile", "InstrProfiling"];
 
+/// The alignment of a static that is padded to a cache line.
+const MAX_ALIGNMENT: usize = 128;
+
 /// What the harness knows about the statics of a test.
 #[derive(Default)]
 pub struct Sharing<'a> {
@@ -90,6 +93,17 @@ impl Sharing<'_> {
         for (index, item) in table.statics.iter().enumerate() {
             if is_shared(item) || allocator.statics.contains(&index) {
                 shared.push(item.addresses.clone());
+            }
+        }
+        // Otherwise each switch between processes would copy dozens of pieces of padding.
+        for [before, after] in table.statics.array_windows() {
+            let gap = before.addresses.end..after.addresses.start;
+            let is_padding = (1..MAX_ALIGNMENT).contains(&gap.len())
+                && before.owner() == after.owner()
+                && is_shared(before)
+                && is_shared(after);
+            if is_padding {
+                shared.push(gap);
             }
         }
         for name in self.listed {
