@@ -54,7 +54,7 @@ reports!(a_quiet_gap_lets_an_expiry_run, {faults: "none", seeds: 200, shrink: tr
 
 reports!(a_pass_states_its_longest_gap, {faults: "none", seeds: 100}, {},
     async |trial| counts_on(trial, 100 * EXPIRY).await,
-    ["HOLDS", "reached  quiet gaps of up to "]);
+    ["HOLDS", " quiet gaps of up to 2h "]);
 
 reports!(a_fault_period_leaves_no_gaps, {faults: "none", seeds: 200},
     {fault_period: Some(Duration::from_secs(5))},
@@ -75,7 +75,7 @@ reports!(a_busy_service_gets_only_short_gaps, {faults: "none", seeds: 60}, {},
         trial.clients(2, asks, counted).await;
         Verdict::Holds
     },
-    ["HOLDS", "quiet gaps of up to "]);
+    ["HOLDS", " of up to "]);
 
 /// The request that removes the last record of the stack. Any other byte is a record to add.
 const POP: u8 = 0;

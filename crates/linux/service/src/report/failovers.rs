@@ -58,7 +58,8 @@ impl Searched<'_> {
             ));
         }
         let has_none = self.failovers().cases == 0 && !self.test.policy().clients_pick_servers;
-        has_none.then(|| "failovers: no case had one".to_owned())
+        has_none
+            .then(|| "failovers: no server began to answer again while another was out".to_owned())
     }
 
     /// Returns a warning if a search has aimed at failovers, and has passed without one.

@@ -44,7 +44,7 @@ impl Searched<'_> {
             let places = plural(places as usize, "place");
             let mut line = field!("races", "{cases} had breakpoints, at up to {places}");
             if let cut_short @ 1.. = self.totals.cases(&Fact::BreakpointsRanOut) {
-                line.text += &format!(" · {cut_short} used up their hits, and then ran freely");
+                line.text += &format!(" · {cut_short} had them only for a part of the run");
             }
             lines.push(line);
         }

@@ -27,6 +27,11 @@ impl Searched<'_> {
         self.sites().filter(is_missed).map(String::as_str).collect()
     }
 
+    fn gap_count(&self) -> u64 {
+        let gaps = self.totals.facts.iter().filter(|(fact, _)| matches!(fact, Fact::QuietGap(_)));
+        gaps.map(|(_, count)| count.cases).sum()
+    }
+
     /// Returns the length of the longest quiet gap in seconds, or 0 if no case had one.
     pub(super) fn longest_gap_s(&self) -> u64 {
         let lengths = self.totals.facts.keys().filter_map(|fact| match fact {
@@ -47,7 +52,8 @@ impl Searched<'_> {
         if let seconds @ 1.. = self.longest_gap_s() {
             let length =
                 humantime_serde::re::humantime::format_duration(Duration::from_secs(seconds));
-            parts.push(format!("quiet gaps of up to {length}"));
+            let gaps = plural(self.gap_count() as usize, "quiet gap");
+            parts.push(format!("{gaps} of up to {length}"));
         }
 
         let mut lines = Vec::new();

@@ -14,7 +14,8 @@ use kernel::control;
 use std::time::Duration;
 
 const SECOND: u64 = 1000 * MILLISECOND;
-/// The shortest gap that is drawn. Their lengths are spread evenly on a log scale.
+/// The shortest gap that is drawn. Half of the lengths are spread evenly on a log scale. The others
+/// have the most doublings, since such a gap outlasts all shorter timeouts too.
 const SHORTEST_GAP: u64 = 10 * SECOND;
 /// A gap is up to this many doublings longer, which is almost three hours.
 const DOUBLINGS: u64 = 10;
@@ -36,7 +37,7 @@ impl Scheduler {
         let budget = self.pick(&BUDGETS).unwrap_or_default() / gaps;
         for _ in 0..gaps {
             self.call_any_servers().await;
-            let at_least = SHORTEST_GAP << self.rng.below(DOUBLINGS);
+            let at_least = SHORTEST_GAP << self.rng.below(2 * DOUBLINGS).min(DOUBLINGS - 1);
             let length = at_least + self.rng.below(at_least);
             if self.chance(odds::OUTAGE_IN_GAP) {
                 // An outage can silence the others, but as long a wait follows the heal. So it
