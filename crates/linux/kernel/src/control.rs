@@ -24,9 +24,9 @@ pub use addresses::{
 };
 pub use damage::{resume_syncs, rot, stall_syncs};
 pub use disks::{
-    disk, disk_effects, disk_history, evict_failed_pages, fail_sync, fill, flush, has_failed,
-    image, lookups, lose_power, omitted_volumes, repair_disk, restore, restore_and_watch,
-    set_disk_model, slow_sync, was_refused,
+    disk, disk_effects, disk_history, evict_failed_pages, fail_sync, fill, flush,
+    has_dropped_pages, has_failed, image, lookups, lose_power, omitted_volumes, repair_disk,
+    restore, restore_and_watch, set_disk_model, slow_sync, was_refused,
 };
 pub use files::{
     cover_strays, exempt_strays, host_reads, import, program_inputs, project, restore_shared_files,

@@ -23,7 +23,7 @@ pub struct Record {
     pub excerpt: Option<Excerpt>,
     /// The file's name, for a write or a successful sync.
     pub file: Option<String>,
-    /// A hash of all the bytes that were written, sent or received.
+    /// A hash of all the bytes that were written, sent or received, or of a preemption.
     pub payload: u64,
     /// Its sequence number in the simulation, which is also its key in the result of
     /// [`source_lines`](crate::source_lines).
@@ -83,7 +83,8 @@ pub enum Activity {
     Send,
     /// A read of received data.
     Receive,
-    /// A preemption that the machine's schedule has caused.
+    /// A preemption that the machine's schedule has caused. Its record has no text: see
+    /// [`preemptions`](crate::control::preemptions).
     Preempt,
     /// An injected I/O error.
     Error,

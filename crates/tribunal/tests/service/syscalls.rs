@@ -134,6 +134,38 @@ reports!(
     |trial| tickets(trial, reread),
     ["VIOLATED   given twice", "rule eviction: observed on ext4, XFS and Btrfs"]);
 
+/// Counts in a file that it replaces each time. If the directory's sync fails, it goes on writing
+/// to the file that it has just replaced.
+fn replace_or_append(file: &Path) -> io::Result<u32> {
+    let old = load(file)?;
+    let mut previous = File::options().append(true).create(true).open(file)?;
+    let new = file.with_extension("new");
+    fs::write(&new, &old)?;
+    File::open(&new)?.sync_all()?;
+    fs::rename(new, file)?;
+
+    if File::open(file.with_file_name(""))?.sync_all().is_ok() {
+        return replace(file, &old, || {});
+    }
+    previous.write_all(b"x")?;
+    Ok(old.len() as u32)
+}
+
+#[test]
+#[cfg_attr(target_os = "linux", ignore = "slow")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn a_trace_shows_a_write_to_a_replaced_file() {
+    let test = crate::named(concat!(module_path!(), "::a_trace_shows_a_write_to_a_replaced_file"));
+    let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros-replaced-file");
+    let test = crate::Attribute { repros, faults: "failed_sync", seeds: 400, shrink: true, ..test };
+    let text = crate::green::report(&test, |trial| tickets(trial, replace_or_append));
+
+    for expected in ["given twice", "(renames n.new to n)", "write \"x\" to n (deleted)"] {
+        assert!(text.contains(expected), "expected {expected:?} in:\n{text}");
+    }
+    assert!(!text.contains("drops the unwritten pages"), "only a directory has failed:\n{text}");
+}
+
 reports!(
     #[ignore = "slow"]
     a_full_disk_counts_only_if_a_write_meets_it, {faults: "full_disk", seeds: 300}, {},

@@ -112,6 +112,11 @@ pub fn has_failed(machine: Id) -> bool {
     with_disk(machine, |disk| std::mem::take(&mut disk.sync_failed))
 }
 
+/// Returns whether `fail_sync` has ever hit a machine's sync of contents, whose pages it drops.
+pub fn has_dropped_pages(machine: Id) -> bool {
+    with_disk(machine, |disk| disk.has_dropped_pages)
+}
+
 /// Returns whether a machine's current or last process was given an injected disk error.
 pub fn was_refused(machine: Id) -> bool {
     with_disk(machine, |disk| disk.returned_error)

@@ -34,13 +34,20 @@ pub struct Preempted {
     pub machine: Id,
     /// The entry with which a [`Schedule`] reproduces this preemption.
     pub preemption: Preemption,
-    /// The name of the thread's last system call, or `None` if the thread has just started.
-    pub call: Option<String>,
+    /// The number of the thread's last system call.
+    call: Option<i64>,
     /// The file or the socket of that call.
     pub target: Option<String>,
     /// The function and the line. Only the last few preemptions have these, and only with
     /// [`Config::backtraces`](crate::Config::backtraces).
     pub code: Option<String>,
+}
+
+impl Preempted {
+    /// Returns the name of the thread's last system call, or `None` if the thread has just started.
+    pub fn call(&self) -> Option<String> {
+        self.call.map(syscall::name)
+    }
 }
 
 /// Returns the preemptions so far. A [`Schedule`] that lists them gives the same run.
@@ -65,7 +72,7 @@ pub fn preemptions() -> Vec<Preempted> {
         let describe = |(index, own): (usize, &scheduler::Preempted)| Preempted {
             machine: own.machine,
             preemption: own.preemption.clone(),
-            call: own.call.map(syscall::name),
+            call: own.call,
             target: own.target.clone(),
             code: places.remove(&index),
         };

@@ -54,6 +54,8 @@ pub(crate) struct DiskFaults {
     pub(crate) evicts: bool,
     /// A sync has failed since the harness last asked.
     pub(crate) sync_failed: bool,
+    /// `fail_next_sync` has hit a sync of contents, and not only of a directory.
+    pub(crate) has_dropped_pages: bool,
     /// The current or last process has been given an injected error.
     pub(crate) returned_error: bool,
     /// The extra time that a sync takes, in nanoseconds.

@@ -153,14 +153,20 @@ impl Kernel {
             return;
         }
         let name = self.fs.describe(inode);
+        // Another file may have taken the name, so a write to this one would look like a lost one.
+        let is_deleted = self.fs[inode].names.is_empty();
+        let remark = if is_deleted { " (deleted)" } else { "" };
         let (text, payload) = match write {
             Write::Data { bytes, .. } => {
-                (format!("{} to {name}", preview::plain(bytes)), &bytes[..])
+                (format!("{} to {name}{remark}", preview::plain(bytes)), &bytes[..])
             }
             Write::Length(len) => (format!("the length of {name}: {len}"), &[][..]),
             Write::Hole(hole) => (format!("{} zeros to {name}", hole.end - hole.start), &[][..]),
         };
-        self.record(here, Activity::Write, None, text, payload).file = Some(name);
+        let record = self.record(here, Activity::Write, None, text, payload);
+        record.file = Some(name);
+        // The text that a trace makes from JSON would lack the remark.
+        record.json.take_if(|_| is_deleted);
     }
 
     /// Returns at most the last `limit` bytes of the regular file at an absolute path.
@@ -234,6 +240,7 @@ impl Kernel {
 
         let is_next = fallible && std::mem::take(&mut disk.faults.fail_next_sync);
         disk.faults.sync_failed |= is_next;
+        disk.faults.has_dropped_pages |= is_next && !matches!(target, SyncTarget::Directory(_));
         let fails = doomed || is_next;
         let mut evicted = Vec::new();
         if fails {

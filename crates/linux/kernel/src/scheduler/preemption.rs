@@ -19,7 +19,7 @@ use crate::os::memory::{CheckedMemory, RealMemory};
 use crate::os::symbols::Stack;
 use crate::os::x86;
 use crate::state::Kernel;
-use node::Rng;
+use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::nanos;
 
@@ -47,7 +47,7 @@ pub(crate) struct Preempted {
     /// The name of the file or the socket on which that call has acted, if the trace needs it.
     pub(crate) target: Option<String>,
     /// The stack of a program's thread, if stacks are wanted.
-    pub(crate) stack: Option<Stack>,
+    pub(crate) stack: Option<Box<Stack>>,
 }
 
 /// The argument that says what a system call acts on.
@@ -93,9 +93,8 @@ impl Kernel {
     pub(super) fn suspend(&mut self, id: ThreadId, preemption: Preemption) {
         let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
         let Preemption { delay, successor, .. } = preemption;
-        let time = if delay.is_zero() { String::new() } else { format!(" for {delay:?}") };
-        let text = format!("thread {ordinal} is preempted{time}");
-        self.record(machine, Activity::Preempt, None, text, &[]);
+        let record = self.record(machine, Activity::Preempt, None, String::new(), &[]);
+        record.payload = mix(ordinal.into(), nanos(delay));
         self.scheduler.threads[id].trail.is_held = !matches!(preemption.point, Point::Call(_));
         self.note_preemption(id, preemption);
 
@@ -131,7 +130,10 @@ impl Kernel {
         // If no file or socket identifies the place of the preemption, capture the stack instead.
         let lacks_name = !is_at_call || (is_listed && call.is_some() && target.is_none());
         let stack = if is_traced_program && lacks_name {
-            self.programs.find(id).and_then(|task| task.real.capture(&task.registers.0))
+            self.programs
+                .find(id)
+                .and_then(|task| task.real.capture(&task.registers.0))
+                .map(Box::new)
         } else {
             None
         };

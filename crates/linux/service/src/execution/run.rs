@@ -253,7 +253,7 @@ fn collect_facts(state: &mut State, ended_at: u64) {
 /// closed, the harness's, or the body's. A failure's message also gets the case's varied settings,
 /// its variations, and the assumed errors of unsimulated system calls.
 fn decide(state: &mut State, of_body: Verdict) -> Verdict {
-    let State { input, faults, clients, trace, findings, .. } = state;
+    let State { input, topology, clients, trace, findings, .. } = state;
     let mut verdict = trace.final_verdict().or(findings.take_verdict()).unwrap_or(of_body);
     statics::check(&input.test, findings, &mut verdict);
     strays::check_strays(findings, &mut verdict);
@@ -263,8 +263,8 @@ fn decide(state: &mut State, of_body: Verdict) -> Verdict {
             anomaly.message +=
                 &checkers::field!("note", "the first panic was earlier: {panic}").below();
         }
-        if faults.plan.effects().has(FaultKind::FailedSync)
-            && input.test.policy().source == Source::Code
+        if input.test.policy().source == Source::Code
+            && topology.machines().any(|machine| control::has_dropped_pages(machine.id))
         {
             anomaly.message += &checkers::field!("note", "{FAILED_SYNC_NOTE}").below();
         }

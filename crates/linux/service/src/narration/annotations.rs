@@ -30,6 +30,8 @@ pub(crate) enum Meaning {
     Decoded,
     /// The start of an operation that the verdict does not cite, but that may explain a cited one.
     Related,
+    /// A file is renamed or removed.
+    NameChange,
 }
 
 /// A decoded request and its reply, as a trace shows them. Its times are those of its events, in

@@ -5,8 +5,7 @@
 //!
 //! Messages have no type, so repetitions are found by their *shape*: the text without digits.
 
-use super::Annotations;
-use super::without_digits;
+use super::{Annotations, Meaning, without_digits};
 use explorer::Record;
 use explorer::trace::parts::{
     FxHashMap, FxHashSet, Line, Narrator, Rank, has_programs, narrated_events,
@@ -58,7 +57,12 @@ pub(super) fn lines(
 
     for (index, event) in narrated_events(record) {
         lines.narrator.advance(index, event);
-        lines.add_event(event);
+        // A rename decides which data survives, so it ranks with the writes and the syncs.
+        if !lines.is_verbatim && run.meanings.get(&index) == Some(&Meaning::NameChange) {
+            lines.narrator.add(event, Rank::Written, format!("({})", event.text));
+        } else {
+            lines.add_event(event);
+        }
     }
     lines.narrator.finish()
 }

@@ -11,12 +11,14 @@ use world::TraceEvent;
 use world::parts::Syscall;
 
 /// The typed payload of an event, for which the exhaustive [`TraceEvent`] has no field.
+///
+/// The rare kinds are boxed, because each event of a run has room for the largest.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum EventData {
     Syscall(Syscall),
-    Preempt(Preemption),
-    Buggify(Firing),
-    LostWrite(LostWrite),
+    Preempt(Box<Preemption>),
+    Buggify(Box<Firing>),
+    LostWrite(Box<LostWrite>),
     Meaning(Meaning),
 }
 
@@ -44,6 +46,7 @@ impl EventData {
         match self {
             Self::Preempt(_) => Some(Meaning::Preemption),
             Self::Meaning(meaning) => Some(*meaning),
+            Self::Syscall(Syscall::Rename | Syscall::Unlink) => Some(Meaning::NameChange),
             Self::Syscall(_) | Self::Buggify(_) | Self::LostWrite(_) => None,
         }
     }

@@ -160,7 +160,8 @@ impl State {
             // write by its position among all unsynced writes.
             let file = Some(write.path.clone()).filter(|path| SECRETS.masked(path) == *path);
             let write = if file.is_some() { index_in_file } else { write.index };
-            self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
+            let lost = LostWrite { fault, file, write, sectors };
+            self.trace.tag(EventData::LostWrite(Box::new(lost)));
         }
 
         // Explain each file system rule that permits a loss only once in a run. The rule's evidence

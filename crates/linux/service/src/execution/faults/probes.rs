@@ -82,7 +82,8 @@ impl State {
         self.note(what, node, self.clients.cause(), &(site, nth), || {
             format!("buggify {site} #{nth}")
         });
-        self.trace.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
+        let firing = Firing { site: site.to_owned(), nth: Some(nth) };
+        self.trace.tag(EventData::Buggify(Box::new(firing)));
         true
     }
 }

@@ -22,15 +22,16 @@ pub(in crate::execution) fn describe_preemptions(
     // if the case lists its preemptions explicitly.
     let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
     for (index, preempted) in trace.preempted.iter().zip(&trace.preemptions) {
-        let Preempted { preemption, call, target, code, .. } = preempted;
+        let Preempted { preemption, target, code, .. } = preempted;
+        let call = preempted.call();
         let event = &mut events[*index];
         let client = event.node.0.checked_sub(case.nodes.len() as u16);
         let full = Preemption { client, ..preemption.into() };
 
-        let [call, target, code] = [call, target, code].map(Option::as_deref);
+        let [call, target, code] = [&call, target, code].map(Option::as_deref);
         event.text = full.describe(Surroundings { call, target, code });
         let is_long = input.settings().solo && preemption.delay > USUAL_PREEMPTION;
-        event.data = Some(EventData::Preempt(full));
+        event.data = Some(EventData::Preempt(Box::new(full)));
         event.what = if listed || is_long { EventKind::Fault } else { EventKind::Mark };
     }
 }

@@ -171,12 +171,14 @@ impl<'a> Chooser<'a> {
         let databases = FxHashSet::from_iter(statements.map(|request| request.server));
         lines.retain(|line| match run.meanings.get(&line.event) {
             // The decoded request's line replaces this one.
-            Some(meaning) => *meaning != Meaning::Decoded,
+            Some(Meaning::Decoded) => false,
             // A database's own files matter only if a fault has touched them.
-            None if databases.contains(&line.node) && is_disk(&events[line.event]) => {
+            None | Some(Meaning::NameChange)
+                if databases.contains(&line.node) && is_disk(&events[line.event]) =>
+            {
                 line.rank <= Rank::Vital
             }
-            None => true,
+            _ => true,
         });
 
         let mut all = Vec::from_iter(lines.into_iter().map(|line| (line, None)));

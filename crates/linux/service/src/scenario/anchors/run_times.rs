@@ -146,9 +146,9 @@ impl Timeline {
         for (event, data) in EventData::of(run) {
             match (event.what, event.origin, data) {
                 (_, _, Some(EventData::Preempt(preemption))) => {
-                    timeline.preemptions.push((event.at, event.node, preemption.clone()));
+                    timeline.preemptions.push((event.at, event.node, (**preemption).clone()));
                 }
-                (_, _, Some(EventData::LostWrite(write))) => timeline.lost.push(write.clone()),
+                (_, _, Some(EventData::LostWrite(write))) => timeline.lost.push((**write).clone()),
                 (EventKind::Invoke, Some(Origin::Call(id)), _) => {
                     timeline.began.entry(id).or_insert(event.at);
                 }

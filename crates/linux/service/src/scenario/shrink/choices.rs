@@ -53,7 +53,7 @@ impl Choice for Preemption {
         let EventData::Preempt(preemption) = data else { return None };
         // The first node's configuration holds the clients' preemptions.
         let machine = if preemption.client.is_some() { 0 } else { machine };
-        Some(Placed { machine, choice: preemption })
+        Some(Placed { machine, choice: *preemption })
     }
 }
 
@@ -69,7 +69,7 @@ impl Choice for Firing {
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
         let EventData::Buggify(choice) = data else { return None };
-        Some(Placed { machine, choice })
+        Some(Placed { machine, choice: *choice })
     }
 }
 
@@ -88,7 +88,7 @@ impl Choice for LostWrite {
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
         let EventData::LostWrite(choice) = data else { return None };
-        Some(Placed { machine, choice })
+        Some(Placed { machine, choice: *choice })
     }
 }
 
