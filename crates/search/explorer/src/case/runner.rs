@@ -9,7 +9,7 @@ use crate::run::logs;
 use crate::run::look::Seen;
 use crate::run::outcome::Outcome;
 use crate::run::result::RunResult;
-use crate::run::watch::{Live, Purpose, Schedule, Turn, Watch};
+use crate::run::watch::{Branch, Purpose, Schedule, ScheduledRun, Watch};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use world::Outline;
@@ -77,17 +77,17 @@ impl<'a> Runner<'a> {
 
     /// Limits the steps of each run. Heap engine only.
     pub(crate) fn with_step_limit(self, steps: u64) -> Self {
-        Self { watch: Watch { steps: Some(steps), ..self.watch }, ..self }
+        Self { watch: Watch { step_limit: Some(steps), ..self.watch }, ..self }
     }
 
-    /// Makes each run diverge from its case at the step that `turn` gives. Heap engine only.
-    pub(crate) fn branching(self, turn: &'a Turn) -> Self {
-        Self { watch: Watch { turn: Some(turn), ..self.watch }, ..self }
+    /// Makes each run diverge from its case at the step that `branch` gives. Heap engine only.
+    pub(crate) fn branching(self, branch: &'a Branch) -> Self {
+        Self { watch: Watch { branch: Some(branch), ..self.watch }, ..self }
     }
 
     /// Collects the nodes' states and logs in recorded runs. Heap engine only.
     pub(crate) fn collecting(self, seen: &'a Mutex<Vec<Seen>>) -> Self {
-        Self { watch: Watch { look: Some(seen), ..self.watch }, ..self }
+        Self { watch: Watch { node_states: Some(seen), ..self.watch }, ..self }
     }
 
     pub(crate) fn scenario(&self) -> &'a dyn CaseSpace {
@@ -156,17 +156,17 @@ impl<'a> Runner<'a> {
     /// If a message, record or reply does not survive serialization. The message names its type.
     pub(crate) fn monitor(&self, case: &AnyCase) -> Result<Outcome, String> {
         let loss = Arc::default();
-        let run =
-            self.simulator.run(case, Watch { monitor: true, loss: Some(&loss), ..self.watch });
+        let watch = Watch { samples_pending: true, round_trip_loss: Some(&loss), ..self.watch };
+        let run = self.simulator.run(case, watch);
         loss.get().cloned().map_or(Ok(run.outcome), Err)
     }
 
     /// Like [`Runner::judge`], but also returns the run's outline: its effects and messages, in
     /// order. Heap engine only.
     pub(crate) fn sketch(&self, case: &AnyCase) -> (Outcome, Outline) {
-        let sketch = Mutex::default();
-        let run = self.simulator.run(case, Watch { sketch: Some(&sketch), ..self.watch });
-        (run.outcome, sketch.into_inner().unwrap_or_else(PoisonError::into_inner))
+        let outline = Mutex::default();
+        let run = self.simulator.run(case, Watch { outline: Some(&outline), ..self.watch });
+        (run.outcome, outline.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Runs a case under a scheduler, and writes the scheduler's decisions into the case. Returns
@@ -179,11 +179,12 @@ impl<'a> Runner<'a> {
         longest_hold: Duration,
     ) -> (Outcome, Option<Duration>) {
         let decisions = Decisions::default();
-        let live = Mutex::new(Live { scheduler, longest_hold, decisions, settled_at: None });
-        let run = self.simulator.run(case, Watch { live: Some(&live), ..self.watch });
-        let live = live.into_inner().unwrap_or_else(PoisonError::into_inner);
-        live.decisions.apply(case);
-        (run.outcome, live.settled_at.map(Duration::from_nanos))
+        let scheduled =
+            Mutex::new(ScheduledRun { scheduler, longest_hold, decisions, settled_at: None });
+        let run = self.simulator.run(case, Watch { scheduled: Some(&scheduled), ..self.watch });
+        let scheduled = scheduled.into_inner().unwrap_or_else(PoisonError::into_inner);
+        scheduled.decisions.apply(case);
+        (run.outcome, scheduled.settled_at.map(Duration::from_nanos))
     }
 
     /// Returns what a saved case records about its run.

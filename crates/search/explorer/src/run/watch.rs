@@ -34,32 +34,32 @@ pub struct Watch<'a> {
     /// Whether to record every event.
     pub record: bool,
     /// Receives the outline of the run.
-    pub(crate) sketch: Option<&'a Mutex<Outline>>,
+    pub(crate) outline: Option<&'a Mutex<Outline>>,
     /// Overrides the engine's step limit.
-    pub(crate) steps: Option<u64>,
+    pub(crate) step_limit: Option<u64>,
     /// A checker whose violations are ignored.
     pub(crate) ignored_checker: Option<&'a str>,
     /// Makes the run diverge from its case.
-    pub(crate) turn: Option<&'a Turn>,
+    pub(crate) branch: Option<&'a Branch>,
     /// Whether to sample [`Scenario::pending`](crate::Scenario::pending).
-    pub(crate) monitor: bool,
+    pub(crate) samples_pending: bool,
     /// Receives the first message, record or reply that does not survive serialization.
-    pub(crate) loss: Option<&'a FirstLoss>,
+    pub(crate) round_trip_loss: Option<&'a FirstLoss>,
     /// The scheduler that controls the run.
-    pub(crate) live: Option<&'a Mutex<Live>>,
+    pub(crate) scheduled: Option<&'a Mutex<ScheduledRun>>,
     /// Receives the nodes' states and logs. Requires `record`.
-    pub(crate) look: Option<&'a Mutex<Vec<Seen>>>,
+    pub(crate) node_states: Option<&'a Mutex<Vec<Seen>>>,
 }
 
 /// The step at which a run departs from its case, and how it continues.
 #[derive(Clone, Debug)]
-pub struct Turn {
+pub struct Branch {
     /// The number of steps before the run diverges.
-    pub(crate) after: u64,
+    pub(crate) after_steps: u64,
     /// The seed from then on.
     pub(crate) seed: u64,
     /// The network settings from then on.
-    pub(crate) links: Network,
+    pub(crate) network: Network,
     /// The faults that replace the pending ones.
     pub(crate) faults: Vec<Fault>,
 }
@@ -72,17 +72,18 @@ pub(crate) trait Schedule: Send {
 }
 
 /// A scheduler, and the results of its run.
-pub struct Live {
+pub struct ScheduledRun {
     pub(crate) scheduler: Box<dyn Schedule>,
     /// The longest time for which the scheduler may hold a message.
     pub(crate) longest_hold: Duration,
+    /// The calls and faults that the scheduler has chosen. Set when the run ends.
     pub(crate) decisions: Decisions,
     /// The time at which the run ended, if that was before its deadline.
     pub(crate) settled_at: Option<u64>,
 }
 
-impl fmt::Debug for Live {
+impl fmt::Debug for ScheduledRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Live").field("decisions", &self.decisions).finish_non_exhaustive()
+        f.debug_struct("ScheduledRun").field("decisions", &self.decisions).finish_non_exhaustive()
     }
 }

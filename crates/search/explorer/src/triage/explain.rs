@@ -17,7 +17,7 @@ use crate::generate::alternative_faults;
 use crate::report::trace::terse;
 use crate::report::why::{Futures, Nearest, Turning, Why, Without};
 use crate::run::outcome::address;
-use crate::run::watch::Turn;
+use crate::run::watch::Branch;
 use crate::shrink::simpler;
 use node::mix;
 use world::{Fault, Place, TraceEvent};
@@ -149,9 +149,10 @@ fn continue_from(run: &FailingRun<'_>, step: u64, tried: u32) -> Futures {
     for continuation in 0..tried {
         let seed = mix(mix(case.seed.0, step), continuation.into());
         let schedule = alternative_faults(runner.scenario(), case, seed);
-        let turn = Turn { after: step, seed, links: schedule.links, faults: schedule.faults };
+        let branch =
+            Branch { after_steps: step, seed, network: schedule.links, faults: schedule.faults };
 
-        let outcome = runner.with_step_limit(run.steps * MAX_GROWTH).branching(&turn).judge(case);
+        let outcome = runner.with_step_limit(run.steps * MAX_GROWTH).branching(&branch).judge(case);
         failed += u32::from(run.recurs_in(&outcome.verdict));
     }
 

@@ -12,7 +12,7 @@ pub use super::verdict::{conclude, ended, no_such_way};
 pub use crate::run::outcome::{Outcome, Record};
 pub use crate::run::panic::{Panic, catch};
 pub use crate::run::round_trip::RoundTrips;
-pub use crate::run::watch::{Live, Turn, Watch};
+pub use crate::run::watch::{Branch, ScheduledRun, Watch};
 
 use super::verdict::too_long;
 use crate::run::measure::Sample;
@@ -61,7 +61,7 @@ pub(crate) fn judge_with<S: Scenario>(
     let Some(Mutant::Own(id)) = &case.mutant else {
         let entry = scenario.catalog_entry();
         let mut world = World::made_by(case, entry.make);
-        if let Some((loss, install)) = watch.loss.zip(entry.round_trips) {
+        if let Some((loss, install)) = watch.round_trip_loss.zip(entry.round_trips) {
             install(RoundTrips { seed: case.seed.0, loss: loss.clone() }, &mut world);
         }
         return run(scenario, world, case, watch);
@@ -102,37 +102,38 @@ fn run<S: Scenario>(
     watch: Watch<'_>,
 ) -> (Outcome, Record) {
     // Checks may inspect the case's faults, so include those added when the run branches.
-    let other = watch.turn.map(|turn| {
-        let faults = case.faults.iter().chain(&turn.faults).cloned().collect();
-        CaseFor::<S> { network: turn.links.clone(), faults, ..case.clone() }
+    let branched = watch.branch.map(|branch| {
+        let faults = case.faults.iter().chain(&branch.faults).cloned().collect();
+        CaseFor::<S> { network: branch.network.clone(), faults, ..case.clone() }
     });
-    let case = other.as_ref().unwrap_or(case);
+    let case = branched.as_ref().unwrap_or(case);
 
     if watch.record {
         world.record();
     }
-    if watch.sketch.is_some() {
+    if watch.outline.is_some() {
         world.sketch();
     }
-    if let Some(steps) = watch.steps {
+    if let Some(steps) = watch.step_limit {
         world.limit_steps(steps);
     }
-    let mut live = watch.live.map(|live| live.lock().unwrap_or_else(PoisonError::into_inner));
-    if let Some(live) = &live {
-        world.schedule(live.longest_hold);
+    let mut scheduled =
+        watch.scheduled.map(|scheduled| scheduled.lock().unwrap_or_else(PoisonError::into_inner));
+    if let Some(scheduled) = &scheduled {
+        world.schedule(scheduled.longest_hold);
     }
 
     // The digest at the case's `end_at`, if the run is extended beyond it.
     let mut digest = None;
     let judged = catch(|| {
-        step_and_check(scenario, &mut world, case, &watch, live.as_deref_mut(), &mut digest)
+        step_and_check(scenario, &mut world, case, &watch, scheduled.as_deref_mut(), &mut digest)
     });
     let (verdict, samples) = judged.unwrap_or_else(|panic| {
         world.trace_panic();
         (panic.verdict(world.running()), Vec::new())
     });
-    if let Some(live) = &mut live {
-        live.decisions = world.decisions();
+    if let Some(scheduled) = &mut scheduled {
+        scheduled.decisions = world.decisions();
     }
 
     let run = Run { case, scene: &world };
@@ -149,16 +150,17 @@ fn run<S: Scenario>(
         uses: world.uses(),
         samples,
     };
-    if let Some(sketch) = watch.sketch {
-        *sketch.lock().unwrap_or_else(PoisonError::into_inner) = world.outline();
+    if let Some(outline) = watch.outline {
+        *outline.lock().unwrap_or_else(PoisonError::into_inner) = world.outline();
     }
-    let record = match watch.record {
-        false => Record::default(),
-        true => Record {
+    let record = if watch.record {
+        Record {
             events: world.events().to_vec(),
             drawn: world.drawn().to_vec(),
             missed: world.missed(),
-        },
+        }
+    } else {
+        Record::default()
     };
     (outcome, record)
 }
@@ -169,20 +171,20 @@ fn step_and_check<S: Scenario>(
     world: &mut World<S::Node>,
     case: &CaseFor<S>,
     watch: &Watch<'_>,
-    mut live: Option<&mut Live>,
+    mut scheduled: Option<&mut ScheduledRun>,
     digest_at_end: &mut Option<u64>,
 ) -> (Verdict, Vec<Sample>) {
     let mut invariant = scenario.invariant();
-    let mut look = watch.look.map(StateRecorder::new);
-    let mut monitor = watch.monitor.then(Monitor::default);
+    let mut recorder = watch.node_states.map(StateRecorder::new);
+    let mut monitor = watch.samples_pending.then(Monitor::default);
 
     loop {
         // A scheduler acts before each step, and may offer to end the run early.
-        while let Some(live) = &mut live
-            && let Some(now) = live.scheduler.act(world)
+        while let Some(scheduled) = &mut scheduled
+            && let Some(now) = scheduled.scheduler.act(world)
         {
             if has_settled(scenario, world, case, now) {
-                live.settled_at = Some(now);
+                scheduled.settled_at = Some(now);
                 return (Verdict::Holds, Vec::new());
             }
         }
@@ -190,16 +192,16 @@ fn step_and_check<S: Scenario>(
             break;
         }
 
-        if let Some(look) = &mut look {
-            look.step(&*world, &|node| scenario.shown(node));
+        if let Some(recorder) = &mut recorder {
+            recorder.step(&*world, &|node| scenario.shown(node));
         }
         if let Some(monitor) = monitor.as_mut().filter(|monitor| monitor.is_due(world.now())) {
             monitor.poll(world.now(), scenario.pending(&*world));
         }
-        if let Some(turn) = watch.turn
-            && world.steps() == turn.after
+        if let Some(branch) = watch.branch
+            && world.steps() == branch.after_steps
         {
-            world.diverge(turn.seed, &turn.links, &turn.faults);
+            world.diverge(branch.seed, &branch.network, &branch.faults);
         }
         if let Verdict::Violated(anomaly) = invariant(&*world)
             && watch.ignored_checker != Some(&*anomaly.checker)
@@ -208,8 +210,8 @@ fn step_and_check<S: Scenario>(
         }
     }
 
-    let scheduled = live.is_some().then(|| scheduled_case(world, case));
-    let case = scheduled.as_ref().unwrap_or(case);
+    let decided = scheduled.is_some().then(|| scheduled_case(world, case));
+    let case = decided.as_ref().unwrap_or(case);
     let (mut verdict, mut samples) = check_end(scenario, world, case, watch);
     // An unfinished operation can look like a violation, such as missing money or diverged
     // replicas. So give the last operation time to finish, and check again.
