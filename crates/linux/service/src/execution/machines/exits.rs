@@ -21,7 +21,7 @@ use crate::execution::findings::panics::panic_before_exit;
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::Status;
 use crate::test::Source;
-use checkers::{Anomaly, Verdict};
+use checkers::{Anomaly, Verdict, field};
 use explorer::output::{PrintedPanic, cause, gist, quote};
 use explorer::signature::add_consequence;
 use kernel::control;
@@ -151,12 +151,10 @@ impl State {
 
         // The shell could not start the program, so restarting it would not help.
         if may_exit && exit.status.is_some_and(|status| CANNOT_START.contains(&status)) {
-            self.found(Verdict::Unknown(format!(
-                "{} cannot start: it exits {}\n  hint     check its command, and that its program \
-                 is on the PATH",
-                self.topology.name(node),
-                exit.text
-            )));
+            let name = self.topology.name(node);
+            let hint = field!("hint", "check its command, and that its program is on the PATH");
+            let message = format!("{name} cannot start: it exits {}\n{hint}", exit.text);
+            self.found(Verdict::Unknown(message));
             return Aftermath::Nothing;
         }
 
@@ -230,9 +228,10 @@ impl State {
         let is_task = ruling.next == Some(Status::Finished)
             && machine.life.iter().any(|life| life.rules.may_finish)
             && self.topology.machines().filter(|other| !other.is_finished()).count() > 1;
-        let is_awaited = match self.input.test.awaits_startup() {
-            true => self.startup.is_starting(),
-            false => machine.runs_program() || self.startup.awaits_readiness(),
+        let is_awaited = if self.input.test.awaits_startup() {
+            self.startup.is_starting()
+        } else {
+            machine.runs_program() || self.startup.awaits_readiness()
         };
 
         if is_task {

@@ -261,13 +261,18 @@ fn result(
 
 fn describe_obstacle(name: &str, obstacle: &Obstacle) -> String {
     let what = match obstacle {
-        Obstacle::NotReplayed(how) => format!(
-            "could not be replayed: {how}\n  hint     it may need a value that the script \
-             computes, or something that it does outside HTTP, which belongs in `setup`"
-        ),
+        Obstacle::NotReplayed(how) => {
+            let hint = field!(
+                "hint",
+                "it may need a value that the script computes, or something that it does outside \
+                 HTTP, which belongs in `setup`"
+            );
+            format!("could not be replayed: {how}\n{hint}")
+        }
         Obstacle::NoModel(why) => format!("could not be tested: {why}"),
     };
-    format!("`{name}` {what}\n  hint     to go on without it, set `allow_unchecked = [{name:?}]`")
+    let hint = field!("hint", "to go on without it, set `allow_unchecked = [{name:?}]`");
+    format!("`{name}` {what}\n{hint}")
 }
 
 fn format_table(rows: &[Row], is_planned: bool) -> Vec<String> {
@@ -351,9 +356,11 @@ fn left_out(sweep: &JourneySweep, scenes: &[&Scene]) -> Vec<Field> {
         }
     }
     if scenes.iter().any(|scene| !scene.own.is_visible) {
-        let hint = "to show a write, add a GET that already works before it, such as a \
-                    list, or print it in `state`";
-        lines.push(field!("hint", "{hint}"));
+        lines.push(field!(
+            "hint",
+            "to show a write, add a GET that already works before it, such as a list, or print it \
+             in `state`"
+        ));
     }
     lines
 }

@@ -168,7 +168,7 @@ impl Requester<'_> {
                 _ => format!("{start}, so create the data and the users that it needs in `setup`"),
             }
         });
-        format!("{text}\n  hint     {advice}")
+        text + &checkers::field!("hint", "{advice}").below()
     }
 
     fn advice_on_hosts(self) -> String {
