@@ -9,18 +9,32 @@ use tribunal::__private::Attribute;
 use tribunal::Trial;
 use tribunal::prelude::Verdict;
 
+/// Reads the clock. That is a call into the simulated kernel, which can preempt the thread there.
+fn allow_preemption() {
+    let _ = Instant::now();
+}
+
 /// Two threads add to a counter. With `bug`, each releases the lock between its read and its write.
 fn add_twice(bug: bool) {
     let count = Mutex::new(0);
     let add = || {
         for _ in 0..20 {
-            let guard = count.lock().expect("no panic");
-            let (read, held) = (*guard, (!bug).then_some(guard));
-            let _stamp = Instant::now();
-            *held.unwrap_or_else(|| count.lock().expect("no panic")) = read + 1;
+            let mut guard = count.lock().expect("no panic");
+            let read = *guard;
+            if bug {
+                drop(guard);
+                allow_preemption();
+                guard = count.lock().expect("no panic");
+            } else {
+                allow_preemption();
+            }
+            *guard = read + 1;
         }
     };
-    thread::scope(|scope| drop([scope.spawn(add), scope.spawn(add)]));
+    thread::scope(|scope| {
+        scope.spawn(add);
+        scope.spawn(add);
+    });
     assert_eq!(count.into_inner().ok(), Some(40), "an update is lost");
 }
 

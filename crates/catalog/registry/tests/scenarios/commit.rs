@@ -21,6 +21,8 @@ use world::case::Case;
 use world::{Address, Edge, EventKind, Fault, Faults, Kind, Origin, Place, TraceEvent};
 
 const COORDINATOR: NodeId = NodeId(0);
+/// The most operations and faults that the failure of a naive version may have once it is shrunk.
+const SHRUNK_SIZE: (usize, usize) = (3, 2);
 
 /// Builds a fault-free case with one client and sequential calls.
 fn calm(participants: u16, ops: Vec<Op>) -> Case<Op, Config> {
@@ -72,8 +74,11 @@ fn cost_presuming(presume: Presume, op: Op) -> Cost {
     let mut case = calm(participants as u16, vec![op]);
     case.nodes.iter_mut().for_each(|node| node.presume = presume);
     let (outcome, record) = run_ok(&two_phase_commit(), &case);
-    let (_, ok) = outcome.operations;
-    assert_eq!(ok, u32::from(!case.calls[0].op.items.iter().any(|i| i.action == Action::Veto)));
+
+    let (_, succeeded) = outcome.operations;
+    let has_veto = case.calls[0].op.items.iter().any(|item| item.action == Action::Veto);
+    assert_eq!(succeeded, u32::from(!has_veto));
+
     let counted = ["Prepare", "Vote", "Decision", "Ack", "Inquiry", "PeerAsk", "PeerTell"];
     let sent = |event: &&TraceEvent| {
         event.what == EventKind::Send && counted.iter().any(|name| event.text.starts_with(name))
@@ -113,7 +118,7 @@ fn one_no_voter_costs_3n_minus_1_messages_and_a_force_for_each_yes() {
 }
 
 #[test]
-fn where_it_is_presumed_a_commit_costs_3n_messages_and_2_plus_n_forces() {
+fn where_commit_is_presumed_a_commit_costs_3n_messages_and_2_plus_n_forces() {
     for n in 1..=4 {
         let expected = Cost { messages: 3 * n, coordinator: 2, participants: vec![1; n] };
         assert_eq!(cost_presuming(Presume::Commit, votes(&vec![Action::Add(1); n])), expected);
@@ -160,19 +165,24 @@ fn the_bank_holds_where_locks_are_waited_for() {
 #[test]
 #[ignore = "slow"]
 fn locks_in_any_order_end_in_deadlock() {
-    let calm = CaseOptions { faults: Some(Faults::NONE), ..CaseOptions::default() };
-    let report = campaign(&in_any_order(), 100, calm.clone());
+    let no_faults = CaseOptions { faults: Some(Faults::NONE), ..CaseOptions::default() };
+    let report = campaign(&in_any_order(), 100, no_faults.clone());
     assert_eq!(signatures(&report), ["progress / in doubt"]);
     let small = in_any_order()
-        .counterexample(CaseSource::Seed(report.findings[0].seed), &calm, Some(&Effort::default()))
+        .counterexample(
+            CaseSource::Seed(report.findings[0].seed),
+            &no_faults,
+            Some(&Effort::default()),
+        )
         .expect("it repeats")
         .expect("it fails");
-    assert!(small.after.0 <= 3 && small.after.1 == 0, "{:?}", small.after);
+    let (operations, faults) = small.after;
+    assert!(operations <= 3 && faults == 0, "{operations} operations, {faults} faults");
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_few_faults_break_neither() {
+fn two_phase_commit_and_the_bank_hold_with_few_faults() {
     holds_with_few(&two_phase_commit());
     holds_with_few(&bank());
     holds_with_few(&wound_wait());
@@ -180,13 +190,13 @@ fn a_few_faults_break_neither() {
 
 #[test]
 #[ignore = "slow"]
-fn every_exhibit_shows_its_errors_within_100_seeds() {
-    breaks(&version_a(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], (3, 2));
-    breaks(&version_b(), 100, &["commit / AC2 validity", "commit / applied twice"], (3, 2));
-    breaks(&version_c(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], (3, 2));
-    breaks(&version_d(), 100, &["progress / in doubt", "commit / applied twice"], (3, 2));
-    breaks(&version_e(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], (3, 2));
-    breaks(&version_e(), 100, &["progress / in doubt"], (3, 2));
+fn every_naive_version_shows_its_errors_within_100_seeds() {
+    breaks(&version_a(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], SHRUNK_SIZE);
+    breaks(&version_b(), 100, &["commit / AC2 validity", "commit / applied twice"], SHRUNK_SIZE);
+    breaks(&version_c(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], SHRUNK_SIZE);
+    breaks(&version_d(), 100, &["progress / in doubt", "commit / applied twice"], SHRUNK_SIZE);
+    breaks(&version_e(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], SHRUNK_SIZE);
+    breaks(&version_e(), 100, &["progress / in doubt"], SHRUNK_SIZE);
 }
 
 #[test]
@@ -206,7 +216,7 @@ fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
 
 #[test]
 #[ignore = "slow"]
-fn the_bank_shows_money_made_and_lost() {
+fn lost_state_breaks_the_banks_conservation_of_money() {
     let found = signatures(&campaign(&bank(), 1_000, planted("lose_on_restart")));
     for error in ["conservation / read_all", "conservation / negative balance"] {
         assert!(found.iter().any(|signature| signature == error), "{error}: {found:?}");
@@ -214,17 +224,19 @@ fn the_bank_shows_money_made_and_lost() {
 }
 
 /// Builds a case with one transfer between two participants, under `mutant` and `faults`.
-fn transfer(mutant: &str, faults: Vec<Kind>, places: Vec<Place>) -> Case<Op, Config> {
+fn transfer(mutant: &str, faults: &[&(Kind, Place)]) -> Case<Op, Config> {
     let mut case = calm(2, vec![votes(&[Action::Add(-1), Action::Add(1)])]);
     case.mutant = mutant.parse().ok();
     for node in &mut case.nodes {
         node.inquiry_interval = Duration::from_millis(20);
     }
-    let faults = (0..).zip(faults.into_iter().zip(places));
-    case.faults = faults.map(|(id, (kind, place))| Fault { id, place, kind }).collect();
+    for (id, (kind, place)) in (0..).zip(faults) {
+        case.faults.push(Fault { id, place: place.clone(), kind: kind.clone() });
+    }
     case
 }
 
+/// Returns the place just after the first effect of `node` that matches the pattern `effect`.
 fn after(node: u16, effect: &str) -> Place {
     let effect = effect.to_owned().try_into().expect("an effect");
     Place::Effect { edge: Edge::After, node: NodeId(node), effect, origin: None, nth: 1 }
@@ -239,13 +251,13 @@ fn verdict(case: &Case<Op, Config>) -> String {
 #[test]
 #[ignore = "slow"]
 fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
-    let crash = Kind::Restart { node: COORDINATOR };
-    let place = after(0, "Send(Decision)");
-    let case = transfer("send_before_force(Commit)", vec![crash.clone()], vec![place.clone()]);
+    let crash = (Kind::Restart { node: COORDINATOR }, after(0, "Send(Decision)"));
+    let case = transfer("send_before_force(Commit)", &[&crash]);
     assert_eq!(verdict(&case), "VIOLATED   AC1 agreement: t0.1.0 committed at p1, aborted at p2");
-    assert_eq!(verdict(&transfer("", vec![crash], vec![place])), "HOLDS");
-    let calm = CaseOptions { faults: Some(Faults::NONE), ..planted("send_before_force(Commit)") };
-    let found = signatures(&campaign(&two_phase_commit(), 1_000, calm));
+    assert_eq!(verdict(&transfer("", &[&crash])), "HOLDS");
+    let no_faults =
+        CaseOptions { faults: Some(Faults::NONE), ..planted("send_before_force(Commit)") };
+    let found = signatures(&campaign(&two_phase_commit(), 1_000, no_faults));
     assert!(!found.contains(&"commit / AC1 agreement".to_owned()), "{found:?}");
 }
 
@@ -256,22 +268,18 @@ fn a2_yes_sent_before_it_is_forced_needs_a_crash_and_a_timeout() {
     let mutant = "send_before_force(Prepared)";
     let crash = (Kind::Restart { node: NodeId(1) }, after(1, "Send(Vote)"));
     // Delay p2's vote, its second message to the coordinator, so that p2 times out and asks p1.
-    let (from, to) = (NodeId(2), COORDINATOR);
-    let address = Address { from, to, origin: Origin::Call(0), nth: 2 };
+    let address = Address { from: NodeId(2), to: COORDINATOR, origin: Origin::Call(0), nth: 2 };
     let delay = (Kind::Delay { by: Duration::from_millis(100) }, Place::Message(address));
-    let case = |mutant, faults: &[&(Kind, Place)]| {
-        let (kinds, places) = faults.iter().map(|fault| (*fault).clone()).unzip();
-        transfer(mutant, kinds, places)
-    };
+
     assert_eq!(
-        verdict(&case(mutant, &[&crash, &delay])),
+        verdict(&transfer(mutant, &[&crash, &delay])),
         "VIOLATED   AC1 agreement: t0.1.0 committed at coordinator, aborted at p1"
     );
-    assert_eq!(verdict(&case("", &[&crash, &delay])), "HOLDS");
-    assert_eq!(verdict(&case(mutant, &[&delay])), "HOLDS");
+    assert_eq!(verdict(&transfer("", &[&crash, &delay])), "HOLDS");
+    assert_eq!(verdict(&transfer(mutant, &[&delay])), "HOLDS");
     // Without the timeout, p1 still loses its prepared state, but no node aborts.
     assert_eq!(
-        verdict(&case(mutant, &[&crash])),
+        verdict(&transfer(mutant, &[&crash])),
         "VIOLATED   AC2 validity: t0.1.0 committed at coordinator, not prepared at p1"
     );
 }
@@ -316,7 +324,7 @@ impl Observe for Timid {
 }
 
 #[test]
-fn ac4_what_nobody_stands_against_must_commit() {
+fn ac4_a_transaction_without_an_obstacle_must_commit() {
     let timid: BuiltIn<Timid, FreeVotes> = FreeVotes::counterexample("timid", "");
     let wanted = calm(2, vec![votes(&[Action::Add(1), Action::Add(1)])]);
     assert_eq!(
