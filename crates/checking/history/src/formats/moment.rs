@@ -169,7 +169,9 @@ fn decimal(text: &str, decimal_comma: bool) -> Option<Moment> {
         expanded => {
             let (whole, fraction) = digits(expanded.word()?);
             let fraction = fraction.strip_prefix('.').or(fraction.is_empty().then_some(""))?;
-            (whole.len() <= MAX_DIGITS).then_some(())?;
+            if whole.len() > MAX_DIGITS {
+                return None;
+            }
             Moment::new(whole.parse().ok()?, fraction)
         }
     };
@@ -302,7 +304,9 @@ fn offset_seconds(text: &str) -> Option<i32> {
         None if text.len() == 4 => text.split_at_checked(2)?,
         None => (text, "0"),
     };
-    (is_digits(hours) && is_digits(minutes)).then_some(())?;
+    if !is_digits(hours) || !is_digits(minutes) {
+        return None;
+    }
     let (hours, minutes): (i32, i32) = (hours.parse().ok()?, minutes.parse().ok()?);
     let seconds = (hours < 24 && minutes < 60).then(|| 3600 * hours + 60 * minutes)?;
     Some(if sign == "-" { -seconds } else { seconds })

@@ -196,7 +196,9 @@ impl<'a> Side<'a> {
         let Output { text, words, rows, .. } = self.output;
         let own = &words[rows.get(word.row)?.clone()];
         let first = &own.first()?.bytes;
-        text.as_bytes()[first.start.saturating_sub(2)..first.end].contains(&b'<').then_some(())?;
+        if !text.as_bytes()[first.start.saturating_sub(2)..first.end].contains(&b'<') {
+            return None;
+        }
 
         let fixed = own
             .iter()

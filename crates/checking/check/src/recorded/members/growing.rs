@@ -23,7 +23,9 @@ pub(super) fn decide(operations: &[Call<'_>]) -> Option<Decision> {
             (MemberOp::Known(ListedSetOp::List), _) => {}
             (_, Outcome::Ok(ListedSetRet::One(SetRet::No))) => return None,
             (MemberOp::Known(ListedSetOp::One(SetOp::Add(element))), _) => {
-                adds.insert(element, place).is_none().then_some(())?;
+                if adds.insert(element, place).is_some() {
+                    return None;
+                }
             }
             _ => return None,
         }

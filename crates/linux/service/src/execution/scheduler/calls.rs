@@ -45,6 +45,12 @@ impl Scheduler {
         self.sample.map_or(8 * self.latency + 4 * self.sync, |sample| sample.took)
     }
 
+    /// Returns how long to wait for a fault that is aimed at a call whose usual duration is `took`.
+    /// The call may take twice as long this time, and need two more round trips.
+    pub(super) fn aim_timeout(&self, took: u64) -> u64 {
+        2 * took + 4 * self.latency
+    }
+
     /// Waits for a free client, preferably one that reaches `to`, and adds a call for it. If `to`
     /// is not a server that clients call directly, the call goes to another server. Returns `None`
     /// if no call, operation or client is left.

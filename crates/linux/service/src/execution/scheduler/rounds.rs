@@ -194,7 +194,7 @@ impl Scheduler {
         let nth = self.pick(&[1, 2, 2, 3])?;
         let index =
             self.add(Place::Effect { edge: Edge::Before, node, effect, origin, nth }, crash).await;
-        if self.await_fault(index, 2 * self.usual_time() + 4 * self.latency).await {
+        if self.await_fault(index, self.aim_timeout(self.usual_time())).await {
             self.recover(|_| true).await;
             self.serve(Role::Read, node).await;
             let index = self.add_now(Kind::PowerLoss { nodes: vec![node], down }).await;
@@ -336,7 +336,7 @@ impl Scheduler {
         if let Some(place) = place {
             let index = self.add(place, fault.clone()).await;
             self.add_second_crash(victim, index).await;
-            if self.await_fault(index, 2 * took + 4 * self.latency).await {
+            if self.await_fault(index, self.aim_timeout(took)).await {
                 // Let the messages in flight arrive.
                 self.sleep(2 * self.latency).await;
                 return Some(index);

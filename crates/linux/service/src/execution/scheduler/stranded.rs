@@ -27,7 +27,9 @@ impl Scheduler {
     /// the system does not suit the round, or the round ends early.
     pub(super) async fn stranded_round(&mut self) -> Option<()> {
         self.refill_calls();
-        self.persist(Role::Update).await.then_some(())?;
+        if !self.persist(Role::Update).await {
+            return None;
+        }
         let victim = self.responder?;
         let has_others = self.available_servers().len() > 1 && self.has_spare(victim);
         if !has_others || !self.can_hit(victim, FaultKind::Cut) {
@@ -71,7 +73,9 @@ impl Scheduler {
         let nodes = Sides { cut_off: vec![victim], bridges: self.clients() }.list();
         let lasts = Duration::from_nanos(self.limit);
         let index = self.add(place, Kind::Cut { nodes, direction: Direction::OutOf, lasts }).await;
-        self.await_fault(index, 2 * sample.took + 4 * self.latency).await.then_some(())?;
+        if !self.await_fault(index, self.aim_timeout(sample.took)).await {
+            return None;
+        }
         self.await_end(call, UPDATE_WAIT).await;
         Some(())
     }
