@@ -172,7 +172,7 @@ impl<'a, S: Service> Cluster<'a, S> {
             };
             if begin.elapsed() > START {
                 let process = self.servers[server].process.borrow();
-                let said = process.as_ref().map(Process::last_words).unwrap_or_default();
+                let said = process.as_ref().map_or_default(Process::last_words);
                 return Err(Error::Silent { server, why, said });
             }
             self.look_after()?;

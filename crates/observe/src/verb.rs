@@ -105,7 +105,7 @@ fn run<S: Service>(name: &str, service: &S, plan: &Plan, out: PathBuf) -> Result
 /// Returns the first line of the server's version output.
 fn version<S: Service>(service: &S) -> String {
     let output = service.version().and_then(|mut command: Command| command.output().ok());
-    let text = output.map(|output| [output.stdout, output.stderr].concat()).unwrap_or_default();
+    let text = output.map_or_default(|output| [output.stdout, output.stderr].concat());
     String::from_utf8_lossy(&text).lines().next().unwrap_or_default().to_owned()
 }
 

@@ -207,7 +207,7 @@ fn describe(failure: SavedFailure, package: &Path) -> String {
     let mut section = Section::of_case(&title, &counterexample);
     section.fields = match &saved {
         Ok(file) => {
-            let path = file.strip_prefix(package).unwrap_or(file).display().to_string();
+            let path = file.trim_prefix(package).display().to_string();
             let replay = replay_command(package, &path);
             let saved = Saved { path, is_known: !counterexample.is_saved_as(file), replay };
             vec![saved.field(), saved.replay_field()]

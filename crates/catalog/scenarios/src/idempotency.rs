@@ -101,7 +101,7 @@ where
     }
 
     fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-        nodes.first().map(|config| config.workers.clone()).unwrap_or_default()
+        nodes.first().map_or_default(|config| config.workers.clone())
     }
 
     /// Workers have no durable state, so they may fail permanently.

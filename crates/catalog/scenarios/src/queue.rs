@@ -188,7 +188,7 @@ where
 
     /// Returns the queued messages that have been delivered more than once.
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
-        let again = scene.state(BROKER).map(|broker| broker.view().again).unwrap_or_default();
+        let again = scene.state(BROKER).map_or_default(|broker| broker.view().again);
         again.into_iter().map(|id| Pending::new("redelivery", id)).collect()
     }
 

@@ -168,7 +168,7 @@ where
                 return violated("move never ends", message);
             }
         }
-        let wanted = views.get(&AUTHORITY).map(|view| view.owners.clone()).unwrap_or_default();
+        let wanted = views.get(&AUTHORITY).map_or_default(|view| view.owners.clone());
         for (range, owner) in &wanted {
             let serves = views.get(owner).is_some_and(|view| view.owners.get(range) == Some(owner));
             if !serves {

@@ -28,7 +28,7 @@ pub(super) fn data(checked: &Checked, finding: &Finding, command: &str, text: &s
         Verdict::Unknown(why) => ("unknown", why.clone()),
         Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
     };
-    let lines = finding.evidence.as_ref().map(evidence_lines).unwrap_or_default();
+    let lines = finding.evidence.as_ref().map_or_default(evidence_lines);
     let timeline = Timeline::new(checked.format, text, &lines);
     let evidence = finding.evidence.as_ref().map(|evidence| match &evidence.shown {
         Shown::NoOrder(explanation) => timeline.no_order(explanation, evidence),
@@ -221,7 +221,7 @@ fn name(process: &Process<'_>) -> String {
 /// Returns an event's kind and text for the page.
 fn describe(recorded: &Recorded<'_>) -> (&'static str, String) {
     let Recorded { kind, f, key, value, .. } = recorded;
-    let key = key.as_ref().map(|key| format!("{key} ")).unwrap_or_default();
+    let key = key.as_ref().map_or_default(|key| format!("{key} "));
     let value =
         if *value == history::value::Value::Nil { String::new() } else { value.to_string() };
     match kind {

@@ -154,7 +154,7 @@ fn log_head(run: &Path) -> String {
     let mut head = Vec::new();
     let read = File::open(run.join("jepsen.log"))
         .and_then(|log| log.take(LOG_HEAD).read_to_end(&mut head));
-    read.map(|_| String::from_utf8_lossy(&head).into_owned()).unwrap_or_default()
+    read.map_or_default(|_| String::from_utf8_lossy(&head).into_owned())
 }
 
 /// Returns the values of the test option `name` in a log. The log may give them in EDN, as `:name

@@ -281,7 +281,7 @@ impl Requests {
 
     /// Returns the index of the write that a scene precedes.
     pub fn write_of(&self, scene: &str) -> Option<usize> {
-        self.index_of(scene.strip_suffix(COLD).unwrap_or(scene))
+        self.index_of(scene.trim_suffix(COLD))
     }
 
     /// Returns what the signatures of earlier releases called the request with this name.

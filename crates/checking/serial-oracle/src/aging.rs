@@ -132,6 +132,6 @@ fn longest_gap(log: &[Entry]) -> Duration {
     let mut starts: Vec<Duration> = early.map(|entry| entry.start).collect();
     starts.sort();
 
-    let gaps = starts.windows(2).map(|pair| pair[1] - pair[0]);
+    let gaps = starts.array_windows().map(|&[start, next]| next - start);
     gaps.max().unwrap_or(Duration::ZERO)
 }

@@ -45,7 +45,7 @@ fn must_precede(earlier: &Entry, later: &Entry) -> bool {
 pub(crate) fn has_overlap(log: &[Entry]) -> bool {
     let mut requests: Vec<&Entry> = log.iter().filter(|entry| !entry.part.is_state()).collect();
     requests.sort_by_key(|entry| entry.start);
-    requests.windows(2).any(|pair| !must_precede(pair[0], pair[1]))
+    requests.array_windows().any(|&[request, next]| !must_precede(request, next))
 }
 
 /// Returns the requests of which an attempt may have been rolled back.

@@ -364,7 +364,7 @@ fn print_row(
 
         let name = &row.name;
         let [share, what, time] = measured.cells();
-        let speed = speed.map(SpeedUp::text).unwrap_or_default();
+        let speed = speed.map_or_default(SpeedUp::text);
         let line = format!("{name:<36} {strategy:<9} {share:<19} {what:<18} {time:>9} {speed:>7}");
         print_line(wrap(line.trim_end()))?;
     }

@@ -25,7 +25,7 @@ pub(crate) fn print(error: &Error, commands: &Command) {
 
 /// Returns one piece of the error's context, or an empty string.
 fn context(error: &Error, kind: ContextKind) -> String {
-    error.get(kind).map(ToString::to_string).unwrap_or_default()
+    error.get(kind).map_or_default(ToString::to_string)
 }
 
 /// Describes an unknown subcommand. Most often the user has typed a scenario's name.

@@ -50,5 +50,5 @@ pub(crate) fn command(verb: &'static str, saved: &Path) -> Field {
 
 /// Returns the formatter of the commands on a failure's file.
 pub(crate) fn commands(saved: Option<&Path>) -> impl Fn(&str) -> String {
-    move |verb| saved.map(|saved| repros::command(&[verb], saved)).unwrap_or_default()
+    move |verb| saved.map_or_default(|saved| repros::command(&[verb], saved))
 }

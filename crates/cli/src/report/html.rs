@@ -45,7 +45,7 @@ impl Pages {
     ) -> Result<(), Failure> {
         let inside =
             Inside::of(scenario, saved.unwrap_or(Path::new("case")), &counterexample.repro);
-        let command = saved.map(|saved| repros::command(&["replay"], saved)).unwrap_or_default();
+        let command = saved.map_or_default(|saved| repros::command(&["replay"], saved));
         let written = save(counterexample, &inside, &command, &self.directory);
         let written = written.map_err(|error| Failure::file(error.to_string()))?;
         let name = written.file_name().unwrap_or_default().to_string_lossy().into_owned();

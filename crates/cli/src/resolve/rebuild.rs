@@ -59,7 +59,7 @@ pub(crate) fn reexec_with(part: Part, scenarios: &[&dyn AnyScenario]) -> Result<
 
 /// Builds a program and shows cargo's progress.
 pub(crate) fn build(program: &Program<'_>, about: &str) -> Result<PathBuf, build::Error> {
-    let only = program.scenarios.map(|names| format!(" for {names}")).unwrap_or_default();
+    let only = program.scenarios.map_or_default(|names| format!(" for {names}"));
     program.build(&mut progress::build_logger(&format!("{about}{only}")))
 }
 

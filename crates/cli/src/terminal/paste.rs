@@ -94,7 +94,7 @@ fn is_in_own_project(target: &Path) -> bool {
 
 /// Returns a path relative to the current directory, if it is inside that.
 pub(crate) fn relative(path: &Path) -> PathBuf {
-    path.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(path).into()
+    path.trim_prefix(std::env::current_dir().unwrap_or_default()).into()
 }
 
 /// Returns whether `directory` is exactly that of the running package. A directory above or below

@@ -56,7 +56,7 @@ impl Image {
 fn read(tree: &Tree, name: &str) -> Result<String> {
     match tree.resolve(name.as_bytes()).map(|node| &tree.nodes[node].kind) {
         Some(Kind::File { path, .. }) => {
-            Ok(String::from_utf8_lossy(&read_document(open_regular(path)?, &name)?).into_owned())
+            Ok(String::from_utf8_lossy_owned(read_document(open_regular(path)?, &name)?))
         }
         _ => Ok(String::new()),
     }

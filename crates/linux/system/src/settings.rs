@@ -48,7 +48,7 @@ fn rules(file: &File) -> Rules {
     Rules {
         allow_unchecked: file.allow_unchecked.clone(),
         ignore: pairs(ignore),
-        available_during: file.available_during.map(|kinds| kinds.list(",")).unwrap_or_default(),
+        available_during: file.available_during.map_or_default(|kinds| kinds.list(",")),
         shrink_runs: file.shrink_runs.map(u64::from),
         ..Rules::default()
     }

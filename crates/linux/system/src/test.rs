@@ -57,7 +57,7 @@ pub fn play_role() {
     // current directory of its own.
     shell::project();
     let system = load::read(&name);
-    let test = system.as_ref().map(|system| settings::of(&name, system)).unwrap_or_default();
+    let test = system.as_ref().map_or_default(|system| settings::of(&name, system));
     service::hide_secrets(&test);
     if let Ok(system) = &system
         && let Some(root) = system.file.root.as_ref().and_then(|root| shell::root(root.get_ref()))

@@ -333,7 +333,7 @@ impl<'a> Session<'a> {
         Some(match kind {
             QUERY => {
                 // An empty set of query attributes may precede the text.
-                let sql = body.strip_prefix(&[0, 1]).unwrap_or(body);
+                let sql = body.trim_prefix(&[0, 1]);
                 Command {
                     exchange: sql::statement(bytes, &sql::from_mysql(sql), &[]),
                     result: Statement::default().result(reply, RowFormat::Text, self.has_eof),

@@ -313,7 +313,7 @@ impl<'a> Session<'a> {
             }
 
             let statement = self.statements.get(portal.statement);
-            let sql = statement.map(|statement| statement.sql).unwrap_or_default();
+            let sql = statement.map_or_default(|statement| statement.sql);
             if kind == client::PARSE {
                 parsed_sql = Some(sql);
             }

@@ -20,7 +20,7 @@ struct Store {
 
 impl Store {
     fn save(&self) {
-        let text = self.value.get().map(|value| value.to_string()).unwrap_or_default();
+        let text = self.value.get().map_or_default(|value| value.to_string());
         let beside = format!("{}.new", self.file);
         let saved = fs::write(&beside, text).and_then(|()| fs::rename(&beside, &self.file));
         if let Err(error) = saved {

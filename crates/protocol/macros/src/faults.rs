@@ -9,7 +9,7 @@ pub(crate) fn check(list: &LitStr) -> TokenStream {
     let text = list.value();
     let names = text.split(',').map(str::trim);
     let names = names.filter(|name| !["", "default"].contains(name) && text.trim() != "none");
-    let names = names.map(|name| name.strip_prefix('-').unwrap_or(name));
+    let names = names.map(|name| name.trim_prefix('-'));
     quote_spanned! {list.span()=> #(
         const _: () = ::core::assert!(
             ::tribunal::__private::is_service_kind(#names),

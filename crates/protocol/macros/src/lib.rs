@@ -328,7 +328,7 @@ fn settings(
     function: &ItemFn,
     body: proc_macro2::TokenStream,
 ) -> proc_macro2::TokenStream {
-    let faults = faults.as_ref().map(LitStr::value).unwrap_or_default();
+    let faults = faults.as_ref().map_or_default(LitStr::value);
     let name = path_of(function);
     quote! {
         let options = &mut ::tribunal::__private::Attribute::new(

@@ -18,7 +18,7 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 /// Returns the directory of the package under test.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
 pub(crate) fn package() -> PathBuf {
-    std::env::var("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default()
+    std::env::var("CARGO_MANIFEST_DIR").map_or_default(PathBuf::from)
 }
 
 /// Returns the directory of the package's saved cases.
@@ -28,7 +28,7 @@ pub(crate) fn repro_dir() -> PathBuf {
 
 /// Formats a path relative to the package, which is where tests run.
 pub(crate) fn shown(path: &Path) -> String {
-    path.strip_prefix(package()).unwrap_or(path).display().to_string()
+    path.trim_prefix(package()).display().to_string()
 }
 
 /// Returns a scenario's saved cases, without those of its mutants.

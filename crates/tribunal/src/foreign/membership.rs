@@ -158,7 +158,7 @@ impl<M: Membership> Member<M> {
     }
 
     fn alive(&self) -> Vec<NodeId> {
-        let mut alive = self.list.as_ref().map(M::alive).unwrap_or_default();
+        let mut alive = self.list.as_ref().map_or_default(M::alive);
         alive.sort_unstable();
         alive.dedup();
         alive

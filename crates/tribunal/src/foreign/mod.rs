@@ -136,7 +136,7 @@ fn strip_envelope(mut text: &str) -> &str {
         let closed = envelope.matches([')', '}']).count();
         text = inner;
         for _ in closed..opened {
-            text = text.strip_suffix([')', '}']).unwrap_or(text).trim_end();
+            text = text.trim_suffix([')', '}']).trim_end();
         }
     }
 

@@ -207,7 +207,7 @@ fn calm<const DECIDES: u8>(scenario: &LogScenario<Primary<DECIDES>>) -> Case<Op,
 }
 
 fn signature<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> String {
-    judge(scenario, case).verdict.anomaly().map(Anomaly::signature).unwrap_or_default()
+    judge(scenario, case).verdict.anomaly().map_or_default(Anomaly::signature)
 }
 
 /// Returns the signatures found in this many cases.

@@ -184,7 +184,7 @@ impl Judge {
     /// Reports an abort to the checker if node `party` has aborted `tx` in its volatile state.
     fn ask<N: Commit>(&mut self, scene: &dyn ClusterView<N>, tx: TxId, party: usize) -> Judged {
         let state = scene.state(NodeId(party as u16));
-        let decisions = state.map(|state| state.view().decisions).unwrap_or_default();
+        let decisions = state.map_or_default(|state| state.view().decisions);
         if decisions.contains(&(tx, Outcome::Abort)) {
             return self.rules.stands_for(tx, party, Stands::Abort);
         }

@@ -92,7 +92,7 @@ fn rows() -> Vec<Row> {
 impl Row {
     fn name(&self) -> String {
         let (flag, name) = self.check;
-        let isolation = self.isolation.map(|level| format!(" {level}")).unwrap_or_default();
+        let isolation = self.isolation.map_or_default(|level| format!(" {level}"));
         format!("{flag} {name}{isolation}, {}", self.format.name())
     }
 
@@ -134,7 +134,7 @@ fn child() -> anyhow::Result<()> {
         check::run_from(std::env::args_os().skip(1)).map_err(|error| anyhow!(error.message))?;
     let milliseconds = ProcessTime::now().as_duration().as_secs_f64() * 1e3;
     let status = std::fs::read_to_string("/proc/self/status").context("this needs Linux")?;
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
+    let peak = status.lines().find_map(|line| line.strip_circumfix("VmHWM:", "kB"));
     let kibibytes: f64 = peak.context("no peak memory is reported")?.trim().parse()?;
     println!("{}", serde_json::json!([said.code, milliseconds, kibibytes / 1024.0]));
     Ok(())

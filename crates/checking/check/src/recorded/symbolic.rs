@@ -243,7 +243,7 @@ impl Symbolic for KeyValue {
         let (last, others) = state.split_last()?;
         match (op, ret, others.split_first()) {
             (KeyValueOp::Get(_), Some(KeyValueRet::Value(seen)), Some((first, middle))) => {
-                let rest = seen.strip_prefix(&**first)?.strip_suffix(&**last)?;
+                let rest = seen.strip_circumfix(&**first, &**last)?;
                 middle.iter().try_fold(rest, |rest, piece| Some(rest.split_once(&**piece)?.1))?;
                 Some(vec![seen.as_str().into()])
             }

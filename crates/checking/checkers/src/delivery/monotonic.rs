@@ -63,8 +63,7 @@ pub fn monotonic_citing<V: Ord + Debug, T: Ord + Debug>(
             return Verdict::Violated(*anomaly("duplicate", message));
         }
     }
-    for pair in sorted.windows(2) {
-        let [(a, early), (b, late)] = [pair[0], pair[1]];
+    for &[(a, early), (b, late)] in sorted.array_windows() {
         if a > b {
             let message = format!("{b:?} was added at {late:?}, after {a:?} at {early:?}");
             return Verdict::Violated(*anomaly("reordered", message));

@@ -127,7 +127,7 @@ const ALIASES: [(&str, &str); 18] = [
 /// assert_eq!(lookup("pl-cs").unwrap().to_string(), "cursor-stability");
 /// ```
 pub fn lookup(name: &str) -> Option<Criterion> {
-    let name = name.strip_prefix(':').unwrap_or(name);
+    let name = name.trim_prefix(':');
     let alias = ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
     let name = alias.map_or(name, |(_, name)| name);
     Criterion::all().find(|criterion| criterion.to_string().eq_ignore_ascii_case(name))

@@ -62,9 +62,9 @@ pub(super) fn facts<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(table: &Table<'_
     facts.edges.reserve(table.mops.len() * 2);
     read(table, &mut versions, &mut facts);
     for versions in &versions {
-        for pair in versions.chain.windows(2) {
-            let [a, b] = [pair[0], pair[1]].map(|write| table.writes[write as usize].txn);
-            facts.edge(Kind::Ww, a, b, pair[0], pair[1]);
+        for &[earlier, later] in versions.chain.array_windows() {
+            let [a, b] = [earlier, later].map(|write| table.writes[write as usize].txn);
+            facts.edge(Kind::Ww, a, b, earlier, later);
         }
     }
     unobserved(table, &versions, &placed, &mut facts);
@@ -375,8 +375,7 @@ pub(super) fn lost_updates<K: Debug, V>(
     facts: &mut Facts,
 ) {
     updates.sort_unstable();
-    for pair in updates.windows(2) {
-        let [(key, version, a), (other_key, other_version, b)] = [pair[0], pair[1]];
+    for &[(key, version, a), (other_key, other_version, b)] in updates.array_windows() {
         if (key, version) == (other_key, other_version) && a != b {
             facts.flaw(Phenomenon::LostUpdate, || {
                 let name = &table.keys[key as usize];

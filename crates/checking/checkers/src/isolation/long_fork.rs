@@ -60,9 +60,8 @@ pub fn long_fork_citing<K: Ord + Debug, V: Ord + Debug>(
     for readings in groups.values_mut() {
         // Without a fork, each reading in this order includes the previous one.
         readings.sort_by_key(|(id, reading)| (reading.values().filter(|seen| **seen).count(), *id));
-        for pair in readings.windows(2) {
+        for [(a, first), (b, second)] in readings.array_windows() {
             compared = true;
-            let [(a, first), (b, second)] = pair else { continue };
             let missing = |x: &Reading<'_, K>, y: &Reading<'_, K>| {
                 x.iter().find(|(key, seen)| **seen && !y[*key]).map(|(key, _)| format!("{key:?}"))
             };

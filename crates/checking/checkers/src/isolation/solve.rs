@@ -233,8 +233,8 @@ impl Solver<'_> {
                 Some(known) => order.sort_by_key(|writer| (known[*writer], by_position(writer))),
                 None => order.sort_by_key(by_position),
             }
-            for pair in order.windows(2) {
-                self.put(number, pair[0], pair[1], derived);
+            for &[before, after] in order.array_windows() {
+                self.put(number, before, after, derived);
             }
         }
         Some(())

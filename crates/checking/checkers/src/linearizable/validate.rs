@@ -48,7 +48,7 @@ pub fn validate<M: Model>(
         keys.push(key);
     }
     keys.sort_unstable();
-    if keys.windows(2).any(|pair| pair[0] == pair[1]) {
+    if keys.array_windows().any(|[key, next]| key == next) {
         return Err("an object has two orders".to_owned());
     }
     let mut completed = operations.iter().zip(placed);

@@ -50,7 +50,7 @@ fn without_appends(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
 
 fn by_pieces(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
     let mut texts = Texts::new(operations)?;
-    let distinct = texts.pieces.windows(2).all(|two| two[0].0 != two[1].0);
+    let distinct = texts.pieces.array_windows().all(|[(piece, _), (next, _)]| piece != next);
     let mut read = Vec::with_capacity(operations.len());
     for (span, change) in operations {
         let Change::Read(text) = change else {
@@ -131,8 +131,10 @@ impl<'a> Texts<'a> {
         };
         let mut pieces: Vec<(&str, u32)> = (0..).zip(operations).filter_map(piece).collect();
         pieces.sort_unstable();
-        let begins = |two: &[(&str, u32)]| two[0].0 != two[1].0 && two[1].0.starts_with(two[0].0);
-        if pieces.windows(2).any(begins) || pieces.first().is_some_and(|(one, _)| one.is_empty()) {
+        let has_prefix = pieces
+            .array_windows()
+            .any(|&[(piece, _), (next, _)]| piece != next && next.starts_with(piece));
+        if has_prefix || pieces.first().is_some_and(|(one, _)| one.is_empty()) {
             return None;
         }
         let empty = Seen { before: NONE, piece: NONE, until: NONE, reader: NONE };

@@ -168,7 +168,7 @@ pub(crate) fn error(text: &str) -> Value<'_> {
         && details.starts_with(char::is_alphabetic)
         && details != "nil]"
     {
-        let details = details.strip_suffix(']').unwrap_or(details);
+        let details = details.trim_suffix(']');
         return Value::List(vec![Value::Word(name.into()), Value::Text(details.into())]);
     }
     match text {

@@ -58,7 +58,7 @@ impl<'a> Source<'a> for Maps<'a> {
                 return true;
             }
             found = true;
-            let rest = rest.strip_prefix(b"\":").unwrap_or(rest).trim_ascii_start();
+            let rest = rest.trim_prefix(b"\":").trim_ascii_start();
             let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
             let ends = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, b',' | b'}');
             let fits = digits < 19 || digits == 19 && rest[0] < b'9';

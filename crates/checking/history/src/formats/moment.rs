@@ -144,7 +144,7 @@ fn decimal(text: &str, decimal_comma: bool) -> Option<Moment> {
     let is_separator = |c: char| c == separator || c.is_whitespace() || matches!(c, '\'' | '_');
     let (negative, text) = match text.strip_prefix(['-', '−']) {
         Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
+        None => (false, text.trim_prefix('+')),
     };
     let (whole, rest) = text.split_once(point).map_or((text, None), |(a, b)| (a, Some(b)));
     let mut groups = whole.split(is_separator);
@@ -212,7 +212,7 @@ fn date_and_time(text: &str, order: DateOrder) -> Option<(Notation, Moment)> {
         None => hour,
     };
     let time = Time::new(hour, minute.parse().ok()?, second.parse().ok()?, 0).ok()?;
-    let before = before.strip_suffix(['T', 't']).unwrap_or(before);
+    let before = before.trim_suffix(['T', 't']);
     let (notation, day) = match before {
         "" if suffix.year.is_none() => (Notation::TimeOfDay(suffix.zone), EPOCH.date()),
         _ => (Notation::Date(suffix.zone), day(before, suffix.year, order)?),

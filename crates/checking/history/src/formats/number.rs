@@ -28,7 +28,7 @@ pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
         return Some(Value::Int(if negative { -int } else { int }));
     }
     if let Some(hex) = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
-        return radix(negative, hex.strip_suffix('N').unwrap_or(hex), 16);
+        return radix(negative, hex.trim_suffix('N'), 16);
     }
     if let Some((base, digits)) = digits.split_once(['r', 'R']) {
         let base = base.parse().ok().filter(|base| (2..=36).contains(base))?;
@@ -38,7 +38,7 @@ pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
         let whole = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
         return (whole(top) && whole(bottom)).then(|| Value::Word(Cow::Owned(word.to_owned())));
     }
-    decimal(negative, digits.strip_suffix(['N', 'M']).unwrap_or(digits))
+    decimal(negative, digits.trim_suffix(['N', 'M']))
 }
 
 /// Like [`number`], but returns `None` for a word with leading zeros, such as `007`, which is more

@@ -63,7 +63,7 @@ impl<'a> Value<'a> {
     /// Like [`word`](Self::word), but without the colon that some tools keep when they write a
     /// keyword as a string.
     pub fn name(&self) -> Option<&str> {
-        self.word().map(|word| word.strip_prefix(':').unwrap_or(word))
+        self.word().map(|word| word.trim_prefix(':'))
     }
 
     /// Returns whether the value is nil.
@@ -214,7 +214,7 @@ fn write_word(f: &mut fmt::Formatter<'_>, word: &str) -> fmt::Result {
     if word.starts_with(['[', '{']) || word.starts_with("#{") {
         return f.write_str(word);
     }
-    let digits = word.strip_prefix(['-', '+']).unwrap_or(word);
+    let digits = word.trim_prefix(['-', '+']);
     let colon = if digits.starts_with(|c: char| c.is_ascii_digit()) { "" } else { ":" };
     write!(f, "{colon}{word}")
 }

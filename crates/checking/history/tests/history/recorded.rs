@@ -29,7 +29,7 @@ fn told(format: Format, text: &str) -> Result<ParsedHistory<String, String>, Str
 fn short(format: Format, text: &str) -> Vec<String> {
     assert_eq!(Format::sniff(text), Some(format), "{text}");
     let short = |r: Recorded<'_>| {
-        let key = r.key.map(|key| format!(" of {key}")).unwrap_or_default();
+        let key = r.key.map_or_default(|key| format!(" of {key}"));
         let process = match r.process {
             Process::Number(number) => number.to_string(),
             other => other.to_string(),

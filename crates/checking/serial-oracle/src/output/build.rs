@@ -422,7 +422,7 @@ fn adjacent_words(requests: &Requests) -> BTreeSet<[&str; 2]> {
     for request in &requests.list {
         let words = request.run.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c));
         let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
-        pairs.extend(words.windows(2).map(|pair| [pair[0], pair[1]]));
+        pairs.extend(words.array_windows().copied());
     }
     pairs
 }

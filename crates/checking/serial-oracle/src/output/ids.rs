@@ -68,7 +68,7 @@ pub(super) fn name_before(before: &str) -> Option<&str> {
     let is_padding = |c| matches!(c, ' ' | '"' | '\'');
     let label = before.trim_end_matches(is_padding).strip_suffix(['=', ':'])?;
     // A form has its keys in another attribute, as in `name="id" value="3"`.
-    let label = label.strip_suffix(" value").unwrap_or(label);
+    let label = label.trim_suffix(" value");
     let key = last_name(label.trim_end_matches(is_padding));
     is_id(key).then_some(key)
 }

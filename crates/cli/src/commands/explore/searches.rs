@@ -146,7 +146,7 @@ impl<'a> Searches<'a> {
             let gap = if report.findings.is_empty() { "" } else { "\n" };
             self.results.print(wrap(&format!("{gap}{statistics}")))?;
         }
-        let totals = self.engine.map(|engine| engine.totals()).unwrap_or_default();
+        let totals = self.engine.map_or_default(|engine| engine.totals());
         if !totals.is_empty() {
             let totals = Vec::from_iter(totals.iter().map(|(what, n)| format!("{n} {what}")));
             let line = format!("  faults with an effect so far: {}", totals.join(", "));

@@ -77,5 +77,5 @@ fn cargo_test(subject: &Subject<'_>, package: &Path) -> String {
 /// Returns a package's path from the shell's directory, which cargo leaves in `PWD`.
 fn from_shell(package: &Path) -> PathBuf {
     let shell = PathBuf::from(std::env::var_os("PWD").unwrap_or_default());
-    package.strip_prefix(shell).unwrap_or(package).to_owned()
+    package.trim_prefix(shell).to_owned()
 }

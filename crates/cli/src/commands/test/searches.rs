@@ -258,7 +258,7 @@ impl Searches<'_> {
             verdict,
             is_simulated: false,
             summary: format!("{result} (runs its own simulations)"),
-            text: String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+            text: String::from_utf8_lossy_owned([output.stdout, output.stderr].concat()),
         })
     }
 }

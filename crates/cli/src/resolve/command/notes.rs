@@ -38,7 +38,7 @@ pub(crate) struct Found {
 /// Returns the path of a note. The members of a workspace share their target directory, so for
 /// their tests it also depends on the `package`.
 fn path(target: &Path, package: Option<&Path>, scenario: &str) -> PathBuf {
-    let package = package.map(Path::to_string_lossy).unwrap_or_default();
+    let package = package.map_or_default(Path::to_string_lossy);
     target.join("tribunal/commands").join(repro::id(&format!("{package} {scenario}")) + ".json")
 }
 
@@ -51,10 +51,10 @@ pub(crate) fn write(subject: &Subject<'_>, deadline: Option<Duration>) -> Result
     let Program { path: program, directory, target } = subject.program;
     let package = target.as_ref().map(|_| directory.as_path());
     let note = Note {
-        program: program.strip_prefix(directory).unwrap_or(program).into(),
+        program: program.trim_prefix(directory).into(),
         arguments: subject.arguments.clone(),
         test: subject.test.clone(),
-        flags: package.map(|package| cargo::build_flags(program, package)).unwrap_or_default(),
+        flags: package.map_or_default(|package| cargo::build_flags(program, package)),
         deadline,
     };
 

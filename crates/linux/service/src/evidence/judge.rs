@@ -210,7 +210,7 @@ impl<'a> Judge<'a> {
     }
 
     fn parts(&self) -> Parts {
-        self.start.map(|(_, parts)| parts).unwrap_or_default()
+        self.start.map_or_default(|(_, parts)| parts)
     }
 
     /// Records that a wrong result of something that ran between these times would fail the case.

@@ -441,7 +441,7 @@ impl Observed {
 
     fn describe_outage(&self, asked: &Asked, who: &str) -> Anomaly {
         let Asked { function, key, .. } = asked;
-        let key = key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
+        let key = key.as_ref().map_or_default(|key| format!(" of {key}"));
         let is_partial = self.answers_to(asked).next().is_some();
         let from = if is_partial { " from one of the machines" } else { "" };
         let what = match &asked.probe {

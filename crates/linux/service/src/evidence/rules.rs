@@ -299,7 +299,7 @@ impl Searched<'_> {
         let Hit { kind, group } = hit;
         let word = fault_word(kind.name());
         let advice = self.advise_on_unchecked(unchecked.cases);
-        let on = group.as_ref().map(|group| format!(" on {group}")).unwrap_or_default();
+        let on = group.as_ref().map_or_default(|group| format!(" on {group}"));
         let text = format!(
             "in {} of {all} cases with the fault {word}{on}, no later result was checked. {advice}",
             unchecked.cases

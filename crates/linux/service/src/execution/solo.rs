@@ -205,7 +205,7 @@ pub(super) fn test_files(tester: kernel::Id) -> Vec<(String, String)> {
 
     let read = |(_, path): (_, PathBuf)| {
         let bytes = control::stray_file(tester, &path, MAX_FILE_BYTES)?;
-        let name = path.strip_prefix(&project).unwrap_or(&path).to_str()?.to_owned();
+        let name = path.trim_prefix(&project).to_str()?.to_owned();
         let is_text = !bytes.contains(&0) && !name.contains('\n');
         is_text.then(|| (name, String::from_utf8_lossy(&bytes).into_owned()))
     };

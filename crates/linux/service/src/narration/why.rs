@@ -100,11 +100,11 @@ fn describe_action(run: &FailingRun<'_>, event: &TraceEvent) -> Option<String> {
     };
 
     let data = clip(event.text_without_site(), ACTION_WIDTH);
-    let at = event.site.as_ref().map(|line| format!(" at {line}")).unwrap_or_default();
+    let at = event.site.as_ref().map_or_default(|line| format!(" at {line}"));
     Some(format!("{verb}{data}{}{at}", receiver(run, event)))
 }
 
 /// Returns " to" and the receiver of an event's message, or nothing if it has none.
 fn receiver(run: &FailingRun<'_>, event: &TraceEvent) -> String {
-    event.peer.map(|peer| format!(" to {}", run.name(peer))).unwrap_or_default()
+    event.peer.map_or_default(|peer| format!(" to {}", run.name(peer)))
 }

@@ -28,7 +28,7 @@ pub(crate) fn is_failover_run(case: &ServiceCase, test: &Test) -> bool {
         return test.servers().is_some() && !is_rare;
     }
 
-    let is_replicated = case.nodes.windows(2).any(|pair| pair[0].name == pair[1].name);
+    let is_replicated = case.nodes.array_windows().any(|[node, next]| node.name == next.name);
     let has_aimed_fault = case.faults.iter().any(aims);
     is_replicated && (is_rare || has_aimed_fault)
 }

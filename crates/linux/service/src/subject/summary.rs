@@ -93,10 +93,7 @@ impl Trials<'_> {
             limits: if is_alone { searched.untested_alone() } else { searched.limits() },
             warnings: if report.expected == Expected::Holds { warnings } else { Vec::new() },
             build_advice,
-            unmatched: planned
-                .sweep
-                .map(|size| searched.unmatched_entries(size.cases))
-                .unwrap_or_default(),
+            unmatched: planned.sweep.map_or_default(|size| searched.unmatched_entries(size.cases)),
             seed: undecided_seed(&searched).map(SeedToken::from),
             example: seed_of(&searched, searched.reasons()).map(SeedToken::from),
             first_run: service.first_run.failures.clone(),

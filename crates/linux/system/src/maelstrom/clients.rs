@@ -246,7 +246,7 @@ impl Session<'_> {
         match value.filter(|_| reply["type"] == format!("{kind}_ok")) {
             Some(value) => Ok(Ok(value.clone())),
             None => {
-                let with = field.map(|field| format!(" with {field:?}")).unwrap_or_default();
+                let with = field.map_or_default(|field| format!(" with {field:?}"));
                 self.reject(&format!("{kind}_ok{with}"), &reply).await
             }
         }

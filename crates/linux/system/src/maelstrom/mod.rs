@@ -64,7 +64,7 @@ impl Maelstrom {
     /// Returns the check of the workload's history.
     pub(crate) fn check(&self) -> Result<Check, String> {
         let level = self.isolation.as_ref().map(|level| shell_words::quote(level.get_ref()));
-        let level = level.map(|level| format!(" --isolation {level}")).unwrap_or_default();
+        let level = level.map_or_default(|level| format!(" --isolation {level}"));
         Check::new(&(self.workload.get_ref().flags().to_owned() + &level))
     }
 

@@ -136,7 +136,7 @@ impl Message {
         let service = [&self.src, &self.dest]
             .into_iter()
             .find(|name| services::NAMES.contains(&name.as_str()));
-        let service = service.map(|name| format!("{name}: ")).unwrap_or_default();
+        let service = service.map_or_default(|name| format!("{name}: "));
         let fields = self.body.as_object().into_iter().flatten();
         let fields =
             fields.filter(|(name, _)| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()));

@@ -85,7 +85,7 @@ impl SerialJudge {
     /// Returns the *contexts* to sweep: orders of requests in which the last one does real work,
     /// such as `add, pay` for `pay`. Returns none if the survey fails, which `judge` reports.
     pub(crate) fn contexts(&self, runs: &dyn Runs) -> Vec<Vec<usize>> {
-        self.study(runs, Vec::new()).map(|study| study.survey.contexts.clone()).unwrap_or_default()
+        self.study(runs, Vec::new()).map_or_default(|study| study.survey.contexts.clone())
     }
 
     /// Returns the recorded requests of a journey, or else those of the test's file.

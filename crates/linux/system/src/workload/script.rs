@@ -60,7 +60,7 @@ fn time(text: &str) -> Result<Duration, String> {
 
 /// Parses a time with an optional sign, such as `-2h`, into seconds.
 fn signed_seconds(text: &str) -> Result<i64, String> {
-    let step = time(text.strip_prefix(['+', '-']).unwrap_or(text))?;
+    let step = time(text.trim_prefix(['+', '-']))?;
     if step.subsec_nanos() != 0 {
         return Err("expected whole seconds".into());
     }

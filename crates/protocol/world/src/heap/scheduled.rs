@@ -84,11 +84,8 @@ impl<N: Node> World<N> {
 
     /// Returns the decisions that were made through [`Control`].
     pub fn decisions(&self) -> Decisions {
-        let mut all = self
-            .scheduled
-            .as_ref()
-            .map(|scheduled| scheduled.decisions.clone())
-            .unwrap_or_default();
+        let mut all =
+            self.scheduled.as_ref().map_or_default(|scheduled| scheduled.decisions.clone());
         all.faults.extend_from_slice(&self.env.plan.faults);
         all
     }

@@ -101,9 +101,7 @@ impl<Op, Ret> Recorder<Op, Ret> {
     /// Records an unknown outcome for each open step of a crashed node, and returns those steps.
     pub fn abandon_steps(&mut self, at: u64, node: NodeId) -> Vec<StepId> {
         let mut steps = Vec::new();
-        for (step, open) in
-            self.roles.get_mut(node.index()).map(std::mem::take).unwrap_or_default().open
-        {
+        for (step, open) in self.roles.get_mut(node.index()).map_or_default(std::mem::take).open {
             self.push(at, Actor::Role(node.0), open, step.nth, What::Info);
             steps.push(step);
         }

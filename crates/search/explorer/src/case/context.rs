@@ -53,7 +53,7 @@ struct Change<'a> {
 
 impl Change<'_> {
     fn describe(&self) -> String {
-        format!("{} {}", self.input.strip_prefix(PROJECT).unwrap_or(self.input), self.how)
+        format!("{} {}", self.input.trim_prefix(PROJECT), self.how)
     }
 }
 

@@ -138,7 +138,7 @@ pub(super) fn parse_saved(
             Ok(case) => return Ok(case),
             Err(error) => error,
         };
-        let field = error.message.strip_prefix("missing field `").and_then(|f| f.strip_suffix('`'));
+        let field = error.message.strip_circumfix("missing field `", '`');
         let fill =
             |field| Some(format!("{field} = {}", migrate::fill(scenario, &mut case, field)?));
         new.push(field.and_then(fill).ok_or(error)?);

@@ -131,7 +131,7 @@ fn is_operation(event: &TraceEvent) -> bool {
 fn operations(run: &Run<'_>) -> String {
     let line = |TraceEvent { at, node, what, origin, text, .. }: &TraceEvent| {
         let name = run.names.get(node.index()).map_or("", String::as_str);
-        let call = origin.map(|call| call.to_string()).unwrap_or_default();
+        let call = origin.map_or_default(|call| call.to_string());
         format!("{} {name} ({call}) {what} {text}\n", seconds(*at))
     };
     run.events.iter().filter(|event| is_operation(event)).map(line).collect()

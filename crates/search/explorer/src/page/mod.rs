@@ -155,7 +155,7 @@ fn event_json(event: &TraceEvent) -> Value {
         event.kind_name(),
         event.peer.map_or(-1, |peer| i32::from(peer.0)),
         event.nth,
-        event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
+        event.origin.map_or_default(|origin| origin.to_string()),
         event.text,
         source(event).unwrap_or_default(),
     ]);

@@ -104,7 +104,7 @@ pub fn size(case: &Counterexample) -> String {
 
 /// Like [`Counterexample::headline`], with another name for the test.
 pub fn headline(title: &str, case: &Counterexample) -> String {
-    let seed = case.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
+    let seed = case.token().map_or_default(|token| format!("seed {token} · "));
     let shrunk = if case.runs == 0 { "not shrunk:" } else { "shrunk to" };
     let nodes = words::plural(case.nodes, "node");
     let size = size(case);

@@ -87,7 +87,7 @@ impl PrintedPanic {
         let message = lines[line + 1..].iter().map(AsRef::as_ref).take_while(is_message);
         Some(Self {
             line,
-            thread: thread.map(|(name, _)| name.to_owned()).unwrap_or_default(),
+            thread: thread.map_or_default(|(name, _)| name.to_owned()),
             path: path.to_owned(),
             source_line: source_line.parse().ok()?,
             message: Vec::from_iter(message.take(LAST_LINES)).join("\n"),

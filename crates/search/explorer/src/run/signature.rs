@@ -45,7 +45,7 @@ pub fn error_anomaly(error: &str) -> Anomaly {
     let fields = &line[name_end..];
 
     // The words of an error are often a string, by itself or in a field. They are no value here.
-    let words = if let Some(text) = line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+    let words = if let Some(text) = line.strip_circumfix('"', '"') {
         mask(&text.replace("\\\"", "\"").replace("\\n", "\n"))
     } else if name_end > 0 && (fields.starts_with(" {") || fields.starts_with('(')) {
         clip(&values(line, "["))

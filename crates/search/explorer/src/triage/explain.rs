@@ -106,7 +106,7 @@ fn nearest(run: &FailingRun<'_>, variants: &[Variant]) -> Option<Nearest> {
 
 /// Returns each pair of neighboring branch points.
 fn intervals(futures: &[Futures]) -> impl Iterator<Item = Turning> {
-    futures.windows(2).map(|pair| Turning { before: pair[0], after: pair[1] })
+    futures.array_windows().map(|&[before, after]| Turning { before, after })
 }
 
 /// Returns by how much the share of failing continuations rises between two branch points.

@@ -137,7 +137,7 @@ impl Explored {
                 section.fields.extend([field!("unsaved", "{error}"), Field::plain(&case.repro)]);
             }
         }
-        let replay = failure.saved.map(|saved| saved.replay).unwrap_or_default();
+        let replay = failure.saved.map_or_default(|saved| saved.replay);
         section.fields.extend(self.save_page(case, inside, &replay));
 
         // Files saved in CI are discarded, so print the case too.

@@ -101,7 +101,7 @@ impl Suite {
 
         let start = format!("{START}  <!-- invocation {} -->\n", repro::id(invocation));
         let old = path.is_file().then(|| std::fs::read_to_string(path).unwrap_or_default());
-        let earlier = old.as_ref().and_then(|old| old.strip_prefix(&start)?.strip_suffix(END));
+        let earlier = old.as_ref().and_then(|old| old.strip_circumfix(&start, END));
         let text = format!("{start}{}{}{END}", earlier.unwrap_or_default(), self.xml());
         html_report::write(path, &text)
     }

@@ -64,7 +64,7 @@ impl Statistics {
         self.push_list(late, &report.late);
 
         if report.interrupted {
-            let of = seeds.map(|seeds| format!(" of {seeds}")).unwrap_or_default();
+            let of = seeds.map_or_default(|seeds| format!(" of {seeds}"));
             self.push(format_args!("interrupted after {}{of} cases", report.cases));
         }
         self.add_mutant(report);

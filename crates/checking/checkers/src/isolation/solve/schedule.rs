@@ -108,8 +108,8 @@ impl Solver<'_> {
             scheduler.learn(nogood);
         }
         // The result is checked against the graph, so it does not rest on the scheduler.
-        let pairs = scheduler.orders.iter().flat_map(|order| order.windows(2));
-        let edges = scheduler.edges(pairs.map(|pair| Decision { before: pair[0], after: pair[1] }));
+        let pairs = scheduler.orders.iter().flat_map(|order| order.array_windows());
+        let edges = scheduler.edges(pairs.map(|&[before, after]| Decision { before, after }));
         drop(scheduler);
         Graph::new(self.shape, self.kinds, self.known, &edges).order().map(Solution::Order)
     }

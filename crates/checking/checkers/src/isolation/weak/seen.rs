@@ -105,8 +105,8 @@ impl Sight {
         let mut order = Order::new(txns.iter().map(time).collect());
         for process in &self.processes {
             order.put(order.beginning(), process[0], Why::Beginning);
-            for pair in process.windows(2) {
-                order.put(pair[0], pair[1], Why::Process);
+            for &[before, after] in process.array_windows() {
+                order.put(before, after, Why::Process);
             }
         }
         let beginning = order.beginning();

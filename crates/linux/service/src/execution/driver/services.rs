@@ -36,7 +36,7 @@ impl ServicesHandle<'_> {
     pub fn manage(self, node: NodeId, mut rules: Rules) {
         let machine = &mut self.shared.state().topology[node];
         let image_times =
-            machine.container.as_ref().map(|container| container.image.health).unwrap_or_default();
+            machine.container.as_ref().map_or_default(|container| container.image.health);
 
         // The Compose file overrides the image, which overrides Docker's defaults.
         rules.health = rules.health.or(image_times).or(HealthTimes::DEFAULT);

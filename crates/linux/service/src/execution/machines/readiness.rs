@@ -137,8 +137,7 @@ impl SharedRun {
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        let own =
-            self.state().topology[node].health_times().map(HealthTimes::limit).unwrap_or_default();
+        let own = self.state().topology[node].health_times().map_or_default(HealthTimes::limit);
         self.await_within(ready_timeout(self.test()).max(own), node, ready, explain).await
     }
 

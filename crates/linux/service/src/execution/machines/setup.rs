@@ -109,7 +109,7 @@ impl SharedRun {
         let state = &mut self.state();
         if let Some(path) = state.startup.setups.changed_volume(machine) {
             let node = state.topology.column(machine);
-            let name = node.map(|node| state.topology.name(node)).unwrap_or_default();
+            let name = node.map_or_default(|node| state.topology.name(node));
             state.found(Verdict::Unknown(format!(
                 "{name}: its `setup` or `prepare` writes to {path}, which cases would not see, \
                  because other machines share that volume. Remove the step, or make the volume \

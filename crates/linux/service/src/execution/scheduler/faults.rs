@@ -94,7 +94,7 @@ impl Outage {
 impl Scheduler {
     pub(super) fn allows(&self, kind: FaultKind) -> bool {
         let own_kinds =
-            self.draft.failover_run.map(|failover_run| failover_run.own_kinds).unwrap_or_default();
+            self.draft.failover_run.map_or_default(|failover_run| failover_run.own_kinds);
         self.draft.bounds.kinds.and(own_kinds).has(kind)
     }
 

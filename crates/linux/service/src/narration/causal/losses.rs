@@ -96,7 +96,7 @@ fn mentions(text: &str, name: &str) -> bool {
         let before = &text[..start];
         // A dot can end a sentence, or start an extension.
         let after = &text[start + name.len()..];
-        let after = after.strip_prefix('.').unwrap_or(after);
+        let after = after.trim_prefix('.');
         !before.ends_with(extends_name)
             && !before.ends_with('.')
             && !after.starts_with(extends_name)

@@ -126,7 +126,7 @@ fn moved_faults(case: &ServiceCase, index: usize, run: &Timeline) -> Vec<Neighbo
 
 /// Moves an anchored fault to other events of the same machine, to its recorded time, and in time.
 fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Neighbor> {
-    let name = anchor.places.map(String::from).unwrap_or_default();
+    let name = anchor.places.map_or_default(String::from);
     let mut moved = Vec::new();
     if let Some(old) = &anchor.event {
         for event in similar_events(old, anchor.since, run) {

@@ -105,7 +105,7 @@ impl Preemption {
 
     /// Describes the preemption's system call and, if set, its instruction after that call.
     fn moment(&self, side: &str, Surroundings { call, target, .. }: Surroundings<'_>) -> String {
-        let target = target.map(|target| format!(" of {target}")).unwrap_or_default();
+        let target = target.map_or_default(|target| format!(" of {target}"));
         let since = match self.children {
             0 => String::new(),
             children => format!(" since its child {children}"),

@@ -385,7 +385,7 @@ impl Shrinker<'_> {
         if fault_ids(&before).is_empty() {
             let mut race =
                 plain(calm_machines(self.keep_calls(&anchors::with(&before, []), &cited)));
-            let first = race.calls.first().map(|call| call.at).unwrap_or_default();
+            let first = race.calls.first().map_or_default(|call| call.at);
             for call in &mut race.calls {
                 call.at = first;
             }

@@ -177,7 +177,7 @@ impl Batch {
         let spare_ops = classify(service, ops.split_off(most.div_ceil(2).min(ops.len())));
         let calm = calm_case(service, seed, ops, rng);
 
-        let mut sites = trace(&calm).map(|run| find_sites(&calm, run)).unwrap_or_default();
+        let mut sites = trace(&calm).map_or_default(|run| find_sites(&calm, run));
         sites.retain(|site| !Deviation::all_at(site, service, &calm).is_empty());
 
         // A batch may end before its plan does, so every site gets one fault before any gets two.
@@ -287,7 +287,7 @@ fn during(op: &str) -> String {
     let code = op.split('"').step_by(2);
     let mut words = code.flat_map(|part| part.split(|c: char| !c.is_alphanumeric() && c != '_'));
     let variant = words.find(|word| word.starts_with(char::is_uppercase));
-    variant.map(|variant| format!(", in {variant}")).unwrap_or_default()
+    variant.map_or_default(|variant| format!(", in {variant}"))
 }
 
 /// Returns the host name of a node.

@@ -104,7 +104,7 @@ fn find(path: &Path) -> Result<Vec<PathBuf>, Error> {
     if path.is_file() {
         return Ok(vec![path.to_owned()]);
     }
-    let directory = path.strip_prefix(".").unwrap_or(path);
+    let directory = path.trim_prefix(".");
     let file = NAMES.iter().map(|name| directory.join(name)).find(|file| file.is_file());
     let missing =
         || format!("{}: expected a Compose file, or a directory with compose.yaml", path.display());

@@ -81,12 +81,12 @@ fn select(
 
 /// Returns each `name: "value"` within a text, as in a GraphQL query.
 fn quoted_arguments(text: &str) -> Vec<Field> {
-    let argument = |pieces: &[&str]| {
-        let before = pieces[0].trim_end().strip_suffix(':')?.trim_end();
+    let argument = |&[before, quoted]: &[&str; 2]| {
+        let before = before.trim_end().strip_suffix(':')?.trim_end();
         let name = before.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next()?;
-        Some(Field::new(name, pieces[1]))
+        Some(Field::new(name, quoted))
     };
-    Vec::from_iter(text.split('"')).windows(2).filter_map(argument).collect()
+    Vec::from_iter(text.split('"')).array_windows().filter_map(argument).collect()
 }
 
 fn is_secret(field: &Field) -> bool {

@@ -96,7 +96,7 @@ impl From<Verdict> for Obstacle {
     fn from(verdict: Verdict) -> Self {
         Self::NoModel(match verdict {
             Verdict::Unknown(why) => why,
-            other => other.anomaly().map(ToString::to_string).unwrap_or_default(),
+            other => other.anomaly().map_or_default(ToString::to_string),
         })
     }
 }

@@ -38,5 +38,5 @@ pub(crate) fn simulation(engine: Option<&str>) -> Option<u32> {
 /// Removes `--engine service` from the flags that find a failure again. Older files have it, but
 /// the name of a test implies it.
 pub(crate) fn seed_flags(flags: &[String]) -> &[String] {
-    flags.strip_suffix(&["--engine", SERVICE].map(String::from)).unwrap_or(flags)
+    flags.trim_suffix(&["--engine", SERVICE].map(String::from))
 }

@@ -73,7 +73,7 @@ fn earlier_signatures(anomaly: &Anomaly) -> Vec<String> {
     // An error's strings were masked, and a command's error was not parsed at all.
     if let Some(rest) = anomaly.message.strip_prefix(RETURNED) {
         let line = rest.lines().next().unwrap_or_default();
-        for error in [line, line.strip_suffix(')').unwrap_or(line)] {
+        for error in [line, line.trim_suffix(')')] {
             all.push(format!("test / error / {}", mask(error)));
         }
         all.push("test / exit / status 101".to_owned());

@@ -211,7 +211,7 @@ impl<N: Node> Sim<N> {
 
     /// Returns a machine's clocks. Clients' clocks are exact.
     pub(super) fn clock(&self, id: NodeId) -> Clock {
-        self.machines.get(id.index()).map(|machine| machine.host.clock.clone()).unwrap_or_default()
+        self.machines.get(id.index()).map_or_default(|machine| machine.host.clock.clone())
     }
 
     /// Reports a violation found by the engine itself. Only the first one is kept.

@@ -124,7 +124,7 @@ fn describe(input: &TraceEvent, write: &str, names: &[String], noise: &[&str]) -
 
     // A message's name is enough if the write repeats its fields, or if it is routine.
     let name = about(input);
-    let mut fields = text.strip_prefix(name).unwrap_or(&text).split_whitespace();
+    let mut fields = text.trim_prefix(name).split_whitespace();
     let is_repeated = fields.all(|field| write.split(' ').any(|word| word == field));
     let is_brief = !name.is_empty() && (is_repeated || noise.contains(&name));
     format!("{} from {sender}", if is_brief { name } else { &text })
