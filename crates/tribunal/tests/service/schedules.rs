@@ -32,8 +32,7 @@ fn add_twice(bug: bool) {
         }
     };
     thread::scope(|scope| {
-        scope.spawn(add);
-        scope.spawn(add);
+        let _threads = [scope.spawn(add), scope.spawn(add)];
     });
     assert_eq!(count.into_inner().ok(), Some(40), "an update is lost");
 }
