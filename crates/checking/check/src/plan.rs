@@ -251,7 +251,7 @@ fn against(
 }
 
 fn setup_of(arguments: &Against, format: Format) -> Setup {
-    let mut setup = Setup::of(format);
+    let mut setup = Setup::default();
     if let Some(Criterion::Level(level)) = arguments.isolation {
         setup.level = level;
     }

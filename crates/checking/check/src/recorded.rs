@@ -11,7 +11,7 @@
 //!     {:process 1, :type :invoke, :f :read, :value nil}
 //!     {:process 1, :type :ok, :f :read, :value 3}";
 //! let model = model("cas-register").unwrap();
-//! let finding = model.judge(&Setup::of(Format::Edn), read(Format::Edn, text)).unwrap();
+//! let finding = model.judge(&Setup::default(), read(Format::Edn, text)).unwrap();
 //! assert!(finding.verdict.is_violated());
 //! ```
 //!
@@ -64,11 +64,11 @@ pub struct Dialect {
     pub refusal_observes: bool,
 }
 
-impl Dialect {
+impl Default for Dialect {
     /// Returns Knossos' conventions: registers start as nil, and a failure has observed nothing.
     /// Every format gets the same conventions, so that a run gets the same verdict whichever of its
     /// files is checked.
-    pub fn of(_format: Format) -> Self {
+    fn default() -> Self {
         Self { initial: Scalar::Nil, has_chosen_initial: false, refusal_observes: false }
     }
 }
@@ -282,18 +282,19 @@ pub struct Setup {
     pub(crate) labels: Labels,
 }
 
-impl Setup {
-    /// Returns the defaults for `format`: its dialect, strict serializability, and explanations
-    /// enabled.
-    pub fn of(format: Format) -> Self {
+impl Default for Setup {
+    /// Returns the default dialect and strict serializability, with explanations enabled.
+    fn default() -> Self {
         Self {
-            dialect: Dialect::of(format),
+            dialect: Dialect::default(),
             options: Options { explain: true, ..Options::default() },
             level: Level::STRICT_SERIALIZABLE,
             labels: Labels::default(),
         }
     }
+}
 
+impl Setup {
     /// Returns a counter's initial value.
     fn number(&self) -> i64 {
         if let Scalar::Int(initial) = self.dialect.initial { initial } else { 0 }
@@ -357,7 +358,7 @@ const FIRST_LINES: usize = 64;
 /// Finds the models and checkers that can parse the start of a history, and returns the flag that
 /// selects each, such as `--model queue`.
 pub fn readers(format: Format, text: &str) -> Vec<String> {
-    let mut setup = Setup::of(format);
+    let mut setup = Setup::default();
     // Only parsing matters here, so skip the search.
     setup.options.budget.steps = Some(0);
     let all = [("--model", MODELS), ("--txn", TXNS), ("--checker", CHECKERS)];

@@ -254,7 +254,7 @@ fn convert(failure: observe::Failure) -> Failure {
 /// Checks a history with the model that `observe` names for its operations.
 fn check<Op: Operation>(trial: &Trial, history: &History<Op, Value>) -> Verdict {
     let model = Op::JUDGE.split(' ').nth(1).and_then(model).expect("`--model NAME`");
-    let setup = Setup::of(Format::Jsonl);
+    let setup = Setup::default();
     let mut text = Vec::new();
     jsonl::write(history, &mut text).expect("a history can be written");
     let finding = model.judge_text(&setup, Format::Jsonl, String::from_utf8_lossy(&text));

@@ -12,7 +12,7 @@ use rows::ROWS;
 
 fn judge(judge: &Judge, lines: &str) -> Result<Finding, String> {
     let text = edn(lines);
-    let finding = judge.judge(&Setup::of(Format::Edn), read(Format::Edn, &text));
+    let finding = judge.judge(&Setup::default(), read(Format::Edn, &text));
     finding.map_err(|misread| misread.to_string())
 }
 
@@ -70,7 +70,7 @@ fn objects_of_many_keys_are_told_apart() {
         line("invoke", f, key, asked) + &line("ok", f, key, told)
     };
     let verdict = |text: &str| {
-        let finding = register.judge(&Setup::of(Format::Edn), read(Format::Edn, text));
+        let finding = register.judge(&Setup::default(), read(Format::Edn, text));
         finding.expect("a history").verdict
     };
     let written = operation("write", ":x", "1", "1") + &operation("write", ":y", "2", "2");
@@ -85,7 +85,7 @@ fn objects_of_many_keys_are_told_apart() {
 fn the_dialect_decides_what_nil_and_failures_mean() {
     let register = named(MODELS, "cas-register");
     let log = |text: &str| {
-        let finding = register.judge(&Setup::of(Format::JepsenLog), read(Format::JepsenLog, text));
+        let finding = register.judge(&Setup::default(), read(Format::JepsenLog, text));
         finding.expect("a history").verdict
     };
     let line = |rest: &str| format!("INFO  jepsen.util - 0\t{rest}\n");
@@ -102,7 +102,7 @@ fn the_dialect_decides_what_nil_and_failures_mean() {
         0 invoke cas [4 2]; 0 fail cas [4 2];
         0 invoke read nil; 0 ok read 4";
     assert_eq!(judge(register, edn).map(|finding| finding.verdict), Ok(Verdict::Holds));
-    let mut setup = Setup::of(Format::Edn);
+    let mut setup = Setup::default();
     let zero = "{:process 0, :type :invoke, :f :read}{:process 0, :type :ok, :f :read, :value 0}";
     let of = |setup: &Setup| register.judge(setup, read(Format::Edn, zero)).expect("a history");
     assert!(of(&setup).verdict.is_violated(), "nobody has written 0");
@@ -128,14 +128,14 @@ fn an_unknown_outcome_may_come_true_or_not() {
 fn evidence_stands_on_lines_of_the_file() {
     let text = "; a comment\n[".to_owned() + &edn(ROWS[0].3) + "]";
     let finding = named(MODELS, "cas-register")
-        .judge(&Setup::of(Format::Edn), read(Format::Edn, &text))
+        .judge(&Setup::default(), read(Format::Edn, &text))
         .expect("a history");
     let evidence = finding.evidence.expect("evidence");
     let Shown::NoOrder(explanation) = &evidence.shown else { panic!("no explanation") };
     assert_eq!(evidence.line(explanation.culprit.invoked), 6);
     assert_eq!(evidence.lines_of(explanation.culprit.id), (6, Some(7)));
 
-    let mut setup = Setup::of(Format::Edn);
+    let mut setup = Setup::default();
     let stale = edn(ROWS[ROWS.len() - 2].3);
     let lists = named(TXNS, "list-append");
     let finding = lists.judge(&setup, read(Format::Edn, &stale)).expect("a history");

@@ -10,7 +10,7 @@ use history::recorded::Format;
 /// Runs `judge` on lines in the shorthand of [`edn`].
 fn finding(judge: &Judge, lines: &[&str]) -> Result<Finding, String> {
     let text = edn(&lines.join(";"));
-    let finding = judge.judge_text(&Setup::of(Format::Edn), Format::Edn, &text);
+    let finding = judge.judge_text(&Setup::default(), Format::Edn, &text);
     finding.map_err(|misread| misread.to_string())
 }
 

@@ -212,7 +212,7 @@ fn the_set_model_agrees_with_the_plain_one() {
         let changes = [["add X -> nil"; 2], ["add X -> true", "remove X -> nil"]][round % 2];
         let operations = [&changes[..], &changes, &changes, &reads].concat();
         let history = draw(&mut random, &operations, "add").replace('?', "2");
-        let dialect = Dialect::of(Format::Edn);
+        let dialect = Dialect::default();
         let told = history::History::told(
             read(Format::Edn, &history),
             |line| ListedSetOp::asked(line, &line.value),
