@@ -4,7 +4,7 @@ use super::measure::Sample;
 use checkers::Verdict;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use world::{Address, Drawn, Fault, Faults, TraceEvent, Uses};
+use world::{Address, Drawn, EventKind, Fault, Faults, Origin, TraceEvent, Uses};
 
 /// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -76,6 +76,12 @@ pub struct Record {
     pub drawn: Vec<Drawn>,
     /// The faults that the case lists but that were never injected.
     pub missed: Vec<Fault>,
+}
+
+/// Returns the index of the event at which a fault was injected.
+pub(crate) fn injection_event(events: &[TraceEvent], fault: &Fault) -> Option<usize> {
+    let origin = Some(Origin::Fault(fault.id));
+    events.iter().position(|event| event.what == EventKind::Fault && event.origin == origin)
 }
 
 /// Returns the address of the message that arrives or is dropped in this event.

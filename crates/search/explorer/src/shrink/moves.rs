@@ -4,11 +4,10 @@
 use super::edit::{drop_call, without_node};
 use super::needs::RESTARTS;
 use super::simpler::{simpler, time_mut};
-use super::triggers::injection_event;
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::{CaseOptions, MAX_DELAY, clamp_call_time, from_seed};
-use crate::run::outcome::address;
+use crate::run::outcome::{address, injection_event};
 use crate::run::shape::Shape;
 use node::{EffectKind, NodeId, Rng};
 use std::time::Duration;

@@ -1,13 +1,8 @@
 //! Finds nearby effects that can trigger a fault, so that it need not fire at a fixed time.
 
+use crate::run::outcome::injection_event;
 use node::EffectKind;
 use world::{Edge, EffectPattern, EventKind, Fault, Origin, Place, TraceEvent};
-
-/// Returns the index of the event at which a fault was injected.
-pub(super) fn injection_event(events: &[TraceEvent], fault: &Fault) -> Option<usize> {
-    let origin = Some(Origin::Fault(fault.id));
-    events.iter().position(|event| event.what == EventKind::Fault && event.origin == origin)
-}
 
 /// Returns alternative places for a fault, at the node's effects just before and just after the
 /// fault was injected.

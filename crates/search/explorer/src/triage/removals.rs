@@ -10,14 +10,14 @@ use crate::report::trace::{operation, time};
 #[cfg(doc)]
 use crate::report::why::Why;
 use crate::report::why::{Nearest, Part, Without};
-use crate::run::outcome::Outcome;
+use crate::run::outcome::{Outcome, injection_event};
 use crate::run::result::RunResult;
 use crate::run::watch::Purpose;
 use crate::shrink::drop_call;
 use checkers::{Anomaly, Verdict};
 use node::NodeId;
 use world::parts::without_attachments;
-use world::{EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
+use world::{Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// A recorded run that fails, with the means to run variants of its case.
 pub struct FailingRun<'a> {
@@ -173,10 +173,7 @@ impl<'a> FailingRun<'a> {
 
     /// Returns the index of the event that injects a fault.
     pub fn injection_of(&self, fault: &Fault) -> Option<usize> {
-        let origin = Some(Origin::Fault(fault.id));
-        self.events
-            .iter()
-            .position(|event| event.what == EventKind::Fault && event.origin == origin)
+        injection_event(&self.events, fault)
     }
 
     /// Returns the name of a machine.
