@@ -264,8 +264,6 @@ pub type Records<'a> = Box<dyn Iterator<Item = Result<Recorded<'a>, Misread>> + 
 pub struct Judge {
     /// The name on the command line.
     pub name: &'static str,
-    /// A short description, with the functions that it accepts.
-    pub about: &'static str,
     judge: fn(&Setup, Source<'_>) -> Result<Finding, Misread>,
 }
 

@@ -58,7 +58,6 @@ impl Default for Policy {
 pub struct Client<N, T, C> {
     /// The retry policy, which may be changed between calls.
     pub policy: Policy,
-    me: NodeId,
     servers: u16,
     rng: Rng,
     transport: T,
@@ -108,12 +107,7 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
         seed: u64,
     ) -> Self {
         let rng = Rng::new(mix(seed, u64::from(me.0)));
-        Self { policy, me, servers, rng, transport, clock, node: PhantomData }
-    }
-
-    /// Returns the client's node ID.
-    pub fn me(&self) -> NodeId {
-        self.me
+        Self { policy, servers, rng, transport, clock, node: PhantomData }
     }
 
     /// Runs one operation, starting at node `to`. `number` identifies the request across all

@@ -1,4 +1,6 @@
 //! The tables of all models and checkers, by their names on the command line.
+//!
+//! The comment on each entry lists the functions that it accepts, and says what it checks.
 
 use super::linearized::{object, open};
 use super::rules::rule;
@@ -14,104 +16,60 @@ use history::value::Scalar;
 
 /// The models for `--model`, which checks linearizability.
 pub static MODELS: &[Judge] = &[
-    Judge {
-        name: "cas-register",
-        about: "read, write, cas: a register with compare-and-set",
-        judge: registers::register,
-    },
-    Judge {
-        name: "multi-register",
-        about: "txn of [:read k v] and [:write k v]: transactions over several registers",
-        judge: registers::multi_register,
-    },
-    Judge {
-        name: "kv",
-        about: "get, put, append, delete: strings under keys",
-        judge: registers::key_value,
-    },
-    Judge {
-        name: "counter",
-        about: "add, read: a total",
-        judge: |setup, lines| open(setup, lines, Counter(setup.number())),
-    },
+    // read, write, cas: a register with compare-and-set
+    Judge { name: "cas-register", judge: registers::register },
+    // txn of [:read k v] and [:write k v]: transactions over several registers
+    Judge { name: "multi-register", judge: registers::multi_register },
+    // get, put, append, delete: strings under keys
+    Judge { name: "kv", judge: registers::key_value },
+    // add, read: a total
+    Judge { name: "counter", judge: |setup, lines| open(setup, lines, Counter(setup.number())) },
+    // fetch-and-add, read: a counter whose additions return the previous total
     Judge {
         name: "fetch-and-add",
-        about: "fetch-and-add, read: a counter whose additions return the previous total",
         judge: |setup, lines| open(setup, lines, FetchAndAdd(setup.number())),
     },
-    Judge {
-        name: "mutex",
-        about: "acquire, release: a lock that any client may release",
-        judge: |setup, lines| object(setup, lines, UnownedMutex),
-    },
-    Judge {
-        name: "owner-mutex",
-        about: "acquire, release: a lock that only its holder may release",
-        judge: |setup, lines| object(setup, lines, Mutex),
-    },
+    // acquire, release: a lock that any client may release
+    Judge { name: "mutex", judge: |setup, lines| object(setup, lines, UnownedMutex) },
+    // acquire, release: a lock that only its holder may release
+    Judge { name: "owner-mutex", judge: |setup, lines| object(setup, lines, Mutex) },
+    // acquire, release: a lock that its holder may acquire twice
     Judge {
         name: "reentrant-mutex",
-        about: "acquire, release: a lock that its holder may acquire twice",
         judge: |setup, lines| object(setup, lines, ReentrantMutex::default()),
     },
-    Judge {
-        name: "fenced-mutex",
-        about: "acquire, release, with a fence: a lock with increasing fencing tokens",
-        judge: |setup, lines| object(setup, lines, FencedMutex),
-    },
-    Judge {
-        name: "reentrant-fenced-mutex",
-        about: "acquire, with or without a fence, release: a reentrant lock with fences",
-        judge: locks::reentrant_fenced,
-    },
-    Judge { name: "set", about: "add, remove, contains, read: a set", judge: sets::linearizable },
-    Judge {
-        name: "queue",
-        about: "enqueue, dequeue (enq, deq; add, remove): first in, first out",
-        judge: |setup, lines| open(setup, lines, Queue::<Scalar>::new()),
-    },
-    Judge {
-        name: "stack",
-        about: "push, pop: last in, first out",
-        judge: |setup, lines| open(setup, lines, Stack::<Scalar>::new()),
-    },
-    Judge {
-        name: "log",
-        about: "append, read of an offset: values in the order of their offsets",
-        judge: |setup, lines| open(setup, lines, Log::<Scalar>::new()),
-    },
+    // acquire, release, with a fence: a lock with increasing fencing tokens
+    Judge { name: "fenced-mutex", judge: |setup, lines| object(setup, lines, FencedMutex) },
+    // acquire, with or without a fence, release: a reentrant lock with fences
+    Judge { name: "reentrant-fenced-mutex", judge: locks::reentrant_fenced },
+    // add, remove, contains, read: a set
+    Judge { name: "set", judge: sets::linearizable },
+    // enqueue, dequeue (enq, deq; add, remove): first in, first out
+    Judge { name: "queue", judge: |setup, lines| open(setup, lines, Queue::<Scalar>::new()) },
+    // push, pop: last in, first out
+    Judge { name: "stack", judge: |setup, lines| open(setup, lines, Stack::<Scalar>::new()) },
+    // append, read of an offset: values in the order of their offsets
+    Judge { name: "log", judge: |setup, lines| open(setup, lines, Log::<Scalar>::new()) },
 ];
 
 /// The workload checkers for `--checker`. Each checks only its own invariant.
 pub static CHECKERS: &[Judge] = &[
+    // transfer, read: every read of all accounts sees the same sum, none below 0
     Judge {
         name: "bank",
-        about: "transfer, read: every read of all accounts sees the same sum, none below 0",
         judge: |setup, lines| counters::bank(setup, lines, &Bank::default(), &[]),
     },
-    Judge {
-        name: "counter",
-        about: "add, read: each read lies between the acknowledged and the attempted total",
-        judge: counters::counter,
-    },
-    Judge {
-        name: "set",
-        about: "add, read: the final read has every added element, and no other",
-        judge: |setup, lines| sets::last_read(setup, lines, false),
-    },
-    Judge {
-        name: "set-full",
-        about: "add, read: the same, for histories with many reads",
-        judge: |setup, lines| sets::last_read(setup, lines, false),
-    },
-    Judge {
-        name: "total-queue",
-        about: "enqueue, dequeue, drain: every element is dequeued, in any order",
-        judge: super::queues::total,
-    },
+    // add, read: each read lies between the acknowledged and the attempted total
+    Judge { name: "counter", judge: counters::counter },
+    // add, read: the final read has every added element, and no other
+    Judge { name: "set", judge: |setup, lines| sets::last_read(setup, lines, false) },
+    // add, read: the same, for histories with many reads
+    Judge { name: "set-full", judge: |setup, lines| sets::last_read(setup, lines, false) },
+    // enqueue, dequeue, drain: every element is dequeued, in any order
+    Judge { name: "total-queue", judge: super::queues::total },
+    // generate, or any operation that returns an identifier: all are unique
     Judge {
         name: "unique-ids",
-        about: "generate, or any operation that returns an identifier: all are unique",
         judge: |setup, lines| {
             rule::<workloads::Generate>(setup, lines, "delivery", |history, cite| {
                 let issued =
@@ -123,64 +81,39 @@ pub static CHECKERS: &[Judge] = &[
             })
         },
     },
-    Judge {
-        name: "monotonic",
-        about: "add, read of rows: values increase with their database timestamps",
-        judge: workloads::monotonic,
-    },
+    // add, read of rows: values increase with their database timestamps
+    Judge { name: "monotonic", judge: workloads::monotonic },
+    // write, read: a read that sees a write sees all writes that ended before that one began
     Judge {
         name: "causal-reverse",
-        about: "write, read: a read that sees a write sees all writes that ended before that one \
-             began",
         judge: |setup, lines| rule(setup, lines, "delivery", causal_reverse_citing::<Scalar>),
     },
-    Judge {
-        name: "long-fork",
-        about: "txn, read of [:r k v]: no two readers see two writes in different orders",
-        judge: transactions::long_fork,
-    },
-    Judge {
-        name: "broadcast",
-        about: "broadcast, read: set-full, but a read may list a message twice",
-        judge: |setup, lines| sets::last_read(setup, lines, true),
-    },
-    Judge {
-        name: "g-set",
-        about: "add, read: set-full, but a read may list an element twice",
-        judge: |setup, lines| sets::last_read(setup, lines, true),
-    },
-    Judge {
-        name: "g-counter",
-        about: "add, read: each final read returns a possible total",
-        judge: maelstrom::counter,
-    },
-    Judge {
-        name: "pn-counter",
-        about: "add, read: the same, with negative amounts",
-        judge: maelstrom::counter,
-    },
-    Judge {
-        name: "echo",
-        about: "echo: each response repeats its request",
-        judge: maelstrom::echo,
-    },
-    Judge {
-        name: "kafka",
-        about: "send, poll, assign: no message of a log is lost, duplicated or out of order",
-        judge: super::kafka::judge,
-    },
+    // txn, read of [:r k v]: no two readers see two writes in different orders
+    Judge { name: "long-fork", judge: transactions::long_fork },
+    // broadcast, read: set-full, but a read may list a message twice
+    Judge { name: "broadcast", judge: |setup, lines| sets::last_read(setup, lines, true) },
+    // add, read: set-full, but a read may list an element twice
+    Judge { name: "g-set", judge: |setup, lines| sets::last_read(setup, lines, true) },
+    // add, read: each final read returns a possible total
+    Judge { name: "g-counter", judge: maelstrom::counter },
+    // add, read: the same, with negative amounts
+    Judge { name: "pn-counter", judge: maelstrom::counter },
+    // echo: each response repeats its request
+    Judge { name: "echo", judge: maelstrom::echo },
+    // send, poll, assign: no message of a log is lost, duplicated or out of order
+    Judge { name: "kafka", judge: super::kafka::judge },
 ];
 
 /// The kinds of transactions for `--txn`. They are checked against an isolation level.
 pub static TXNS: &[Judge] = &[
+    // [:append k v], [:r k vs]: lists, each of whose values is appended once
     Judge {
         name: "list-append",
-        about: "[:append k v], [:r k vs]: lists, each of whose values is appended once",
         judge: |setup, lines| transactions::lists(Criterion::Level(setup.level), setup, lines),
     },
+    // [:w k v], [:r k v]: registers, each of whose values is written once
     Judge {
         name: "rw-register",
-        about: "[:w k v], [:r k v]: registers, each of whose values is written once",
         judge: |setup, lines| transactions::registers(Criterion::Level(setup.level), setup, lines),
     },
 ];

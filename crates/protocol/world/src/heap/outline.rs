@@ -1,7 +1,6 @@
 //! Keeps the [`Outline`] of a run, which the systematic search reads.
 
 use super::state::World;
-use crate::model::clock::nanos;
 use crate::model::origin::OriginId;
 use crate::trace::{Acted, Outline};
 use node::{Effect, Node, NodeId};
@@ -25,11 +24,9 @@ impl<N: Node> World<N> {
         let acted = Acted {
             at: self.env.now,
             node,
-            incarnation: self.machines[node.index()].incarnation,
             origin: self.env.origins.get(origin),
             kind: effect.kind(),
             variant: outline.variant(effect),
-            after: if let Effect::SetTimer { after, .. } = effect { nanos(*after) } else { 0 },
         };
         outline.effects.push(acted);
     }

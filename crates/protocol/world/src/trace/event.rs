@@ -167,18 +167,6 @@ impl Trace {
         about.hash(&mut self.digest);
     }
 
-    /// Adds an event to the trace, and lets `describe` fill in its details.
-    pub fn append(
-        &mut self,
-        at: u64,
-        what: EventKind,
-        machine: (NodeId, Incarnation),
-        origin: Origin,
-        describe: impl FnOnce(&mut TraceEvent),
-    ) {
-        describe(self.event(at, what, machine, origin));
-    }
-
     /// Adds an event to the trace, and returns it for the caller to fill in. Not generic, so it is
     /// compiled only once.
     pub fn event(

@@ -4,7 +4,7 @@
 use super::digest::Digest;
 use crate::fault::{Address, Origin};
 use history::{Actor, History, What};
-use node::{Effect, EffectKind, Incarnation, Node, NodeId};
+use node::{Effect, EffectKind, Node, NodeId};
 use rustc_hash::FxHashMap;
 use std::hash::{Hash, Hasher};
 
@@ -33,8 +33,6 @@ pub struct Acted {
     pub at: u64,
     /// The node.
     pub node: NodeId,
-    /// The node's incarnation.
-    pub incarnation: Incarnation,
     /// The root cause.
     pub origin: Origin,
     /// The kind of effect.
@@ -42,8 +40,6 @@ pub struct Acted {
     /// A hash of the enum variant name of the effect's record, message or timer. For a `Mark`
     /// effect, a hash of its label.
     pub variant: u64,
-    /// The timer's duration in nanoseconds if the effect sets a timer, and 0 otherwise.
-    pub after: u64,
 }
 
 /// A message that was sent.
