@@ -75,7 +75,7 @@ fn crash_partition_and_duplicate_request_are_reached_with_effect() {
 
 #[test]
 #[ignore = "slow"]
-fn a_find_becomes_a_repro_that_replays() {
+fn a_finding_becomes_a_repro_that_replays() {
     let known_bad = scenario("naive::register_without_write_back");
     let find = corpus(5_000)
         .find(|bytes| known_bad.fuzz(bytes, &CaseOptions::default()).verdict.is_violated())

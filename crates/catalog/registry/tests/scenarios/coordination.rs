@@ -45,7 +45,7 @@ fn last_costs(ops: &[Op], expected: &[(&str, usize)]) {
 }
 
 #[test]
-fn what_calm_operations_cost() {
+fn cost_of_fault_free_operations() {
     let swap = |value| Op::Swap { item: 0, value };
     let (transaction, outcome) = (0, Outcome::Commit);
     let [decide, inquire] = [Op::Decide { transaction, outcome }, Op::Inquire { transaction }];
@@ -80,7 +80,7 @@ fn a_decision_that_is_read_without_a_sync_is_missed() {
 /// A worker dies while holding the lock, and its non-ephemeral znode blocks all others.
 #[test]
 #[ignore = "slow"]
-fn a_plain_node_is_held_for_ever() {
+fn a_plain_node_is_held_forever() {
     let found = signatures(&campaign(&plain_nodes(), 100, CaseOptions::default()));
     assert!(found.iter().any(|found| found == "progress / lock never free"), "{found:?}");
 }

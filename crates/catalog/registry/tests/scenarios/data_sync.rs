@@ -93,7 +93,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 
 #[test]
 #[ignore = "slow"]
-fn the_exhibits_are_found_and_made_small() {
+fn the_naive_versions_are_found_and_shrunk() {
     let lost = ["convergence / older version wins", "convergence / acknowledged write lost"];
     breaks(&wall_clock(), 1_000, &lost, (4, 3));
     for counterexample in [&wall_clock() as &dyn AnyScenario, &lamport()] {

@@ -70,7 +70,7 @@ fn miscast(mut case: toml::Table) -> Option<toml::Table> {
 
 #[test]
 #[ignore = "slow"]
-fn a_case_that_nobody_draws_is_refused_and_not_judged() {
+fn a_case_that_cannot_be_generated_is_refused_and_not_judged() {
     let path = std::path::Path::new("miscast.toml");
     let mut refused = 0;
     for scenario in registry::all() {

@@ -47,7 +47,7 @@ fn pause_before_the_write(lasts: Duration) -> Fault {
 
 /// Acquiring takes 2 messages and 1 forced write. Releasing takes 1 message and an unforced write.
 #[test]
-fn what_a_calm_increment_costs() {
+fn cost_of_a_fault_free_increment() {
     let (outcome, record) = run(&lease_lock(), &case(&[ms(0)], Vec::new()));
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
     let [holder, _] = HOLDERS;

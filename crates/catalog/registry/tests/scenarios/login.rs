@@ -107,6 +107,6 @@ fn a_small_campaign_holds() {
 
 #[test]
 #[ignore = "slow"]
-fn the_login_lock_is_found_and_made_small() {
+fn the_login_lock_is_found_and_shrunk() {
     breaks(&lock(), 1_000, &["login / act of an earlier session"], (4, 3));
 }

@@ -193,7 +193,7 @@ fn done(refuses: Option<NodeId>) -> Vec<(NodeId, EventKind, &'static str)> {
 /// An order takes 12 messages, 2 forced writes at the coordinator and 2 at each branch. `Ended` is
 /// not forced, and a refusal saves one forced write.
 #[test]
-fn what_an_order_by_try_confirm_cancel_costs() {
+fn cost_of_an_order_by_try_confirm_cancel() {
     for (stock, refuses) in [(2, None), (1, Some(STOCK))] {
         let end = vec![(ORCHESTRATOR, EventKind::Persist, "Ended")];
         let expected = [told("Started"), done(refuses), told("Decided"), done(None), end];
@@ -226,14 +226,14 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 
 #[test]
 #[ignore = "slow"]
-fn undo_in_memory_is_found_and_made_small() {
+fn undo_in_memory_is_found_and_shrunk() {
     let errors = ["conservation / leaked reservation", "conservation / reserved twice"];
     breaks(&undo_in_memory(), 1_000, &errors, (4, 3));
 }
 
 /// Without deduplication, a duplicate call runs twice, and a delayed one runs too late.
 #[test]
-fn calls_without_rows_are_found_and_made_small() {
+fn calls_without_rows_are_found_and_shrunk() {
     breaks(&without_rows(), 100, &["conservation / more than reserved"], (2, 0));
 }
 
@@ -241,7 +241,7 @@ fn calls_without_rows_are_found_and_made_small() {
 /// is never finished.
 #[test]
 #[ignore = "slow"]
-fn a_lock_alone_is_found_and_made_small() {
+fn a_lock_alone_is_found_and_shrunk() {
     let errors = ["conservation / reserved twice", "conservation / leaked reservation"];
     breaks(&lock_only(), 1_000, &errors, (4, 3));
 }

@@ -88,6 +88,6 @@ fn a_part_of_an_order_is_found() {
 
 /// No fault is needed: when an item is sold out, the other participants keep their reservations.
 #[test]
-fn who_is_not_told_of_a_refusal_waits_for_ever() {
+fn who_is_not_told_of_a_refusal_waits_forever() {
     breaks(&forgetful(), 100, &["progress / in doubt"], (2, 0));
 }

@@ -89,7 +89,7 @@ fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
 
 #[test]
 #[ignore = "slow"]
-fn it_holds_also_when_nodes_are_lost_for_good() {
+fn it_holds_also_when_nodes_are_lost_permanently() {
     holds(&paxos_commit());
 }
 

@@ -9,7 +9,7 @@ use world::Call;
 /// The transaction writes an output to one partition and the consumer's offset to another, which
 /// takes 12 messages and 6 forced writes. Starting the worker takes 4 messages and 1 forced write.
 #[test]
-fn what_a_calm_transaction_costs() {
+fn cost_of_a_fault_free_transaction() {
     let nodes = [Role::Coordinator, Role::Broker, Role::Worker { partition: 0 }];
     let config = |role| Config {
         role,

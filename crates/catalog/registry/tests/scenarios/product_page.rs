@@ -89,7 +89,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 
 #[test]
 #[ignore = "slow"]
-fn the_exhibits_are_found_and_made_small() {
+fn the_naive_versions_are_found_and_shrunk() {
     let errors = ["cache / stale at rest", "cache / version went back"];
     breaks(&delete_then_write(), 1_000, &errors, (4, 3));
     breaks(&double_delete(), 1_000, &errors, (4, 3));

@@ -90,7 +90,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 
 #[test]
 #[ignore = "slow"]
-fn the_exhibits_are_found_and_made_small() {
+fn the_naive_versions_are_found_and_shrunk() {
     breaks(&pop_then_process(), 1_000, &["delivery / lost", "delivery / wrong reply"], (4, 3));
     breaks(&acknowledge_first(), 1_000, &["delivery / lost", "delivery / duplicate"], (4, 3));
 }

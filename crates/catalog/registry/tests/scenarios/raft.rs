@@ -32,7 +32,7 @@ fn calm(commands: &[RegisterCommand]) -> Case<Op<RegisterCommand>, Config> {
 /// With N servers, a command takes 2(N − 1) messages in total, and one forced write on each server.
 /// A query takes the same messages and no forced write.
 #[test]
-fn what_a_calm_command_and_a_calm_query_cost() {
+fn cost_of_a_fault_free_command_and_a_fault_free_query() {
     let commands = [RegisterCommand::Write { key: 0, value: 5 }, RegisterCommand::Read { key: 0 }];
     let (outcome, record) = run_ok(&raft_register(), &calm(&commands));
     assert_eq!(outcome.operations, (2, 2));
@@ -46,7 +46,7 @@ fn what_a_calm_command_and_a_calm_query_cost() {
 /// With N servers, an election takes 6(N − 1) messages, including those that replicate the new
 /// leader's no-op entry. Each server makes two forced writes.
 #[test]
-fn what_a_calm_election_costs() {
+fn cost_of_a_fault_free_election() {
     let (_, record) = run_ok(&raft_register(), &calm(&[]));
     let beats = |e: &&TraceEvent| e.what == EventKind::Timer && e.text == "Heartbeat";
     let elected = record.events.iter().find(beats).expect("a leader").at;
@@ -126,6 +126,6 @@ fn a_message_that_is_handled_twice_does_no_harm() {
 }
 
 #[test]
-fn the_exhibit_is_found_and_made_small() {
+fn the_naive_version_is_found_and_shrunk() {
     breaks(&single_server(), 1_000, &["linearizable / not linearizable"], (4, 3));
 }

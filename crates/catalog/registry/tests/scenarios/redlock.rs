@@ -49,7 +49,7 @@ fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
 
 /// With N lock servers, acquiring takes 2N messages, and no lock server writes to disk.
 #[test]
-fn what_a_calm_increment_costs() {
+fn cost_of_a_fault_free_increment() {
     for servers in [3u16, 5] {
         let (outcome, record) = run(&redlock(), &case(servers, &[ms(0)]));
         assert!(outcome.verdict.holds(), "{}", outcome.verdict);
@@ -68,7 +68,7 @@ fn what_a_calm_increment_costs() {
 /// Extending the lock adds 2N messages for N lock servers. A holder extends it halfway through its
 /// 172 ms of validity, so 150 ms of work needs one extension.
 #[test]
-fn what_an_extension_costs() {
+fn cost_of_an_extension() {
     let mut case = case(3, &[ms(0)]);
     case.nodes.iter_mut().for_each(|config| config.work = ms(150));
     let (outcome, record) = run(&redlock(), &case);
@@ -170,7 +170,7 @@ fn a_small_campaign_holds() {
 
 #[test]
 #[ignore = "slow"]
-fn redlock_is_found_broken_outside_its_profile_and_made_small() {
+fn redlock_is_found_broken_outside_its_profile_and_shrunk() {
     breaks(&clock_jump(), 1_000, &["linearizable / not linearizable"], (4, 3));
     breaks(&amnesiac(), 1_000, &["linearizable / not linearizable"], (4, 3));
     breaks(&unfenced(), 1_000, &["lock / lost update"], (4, 3));

@@ -23,7 +23,7 @@ fn case(ops: &[Op]) -> Case<Op, Config> {
 /// A read takes 2 messages. A write takes 2 messages and 1 forced write, and moving a range takes 6
 /// messages and 3 forced writes. Routing with a map that is one move out of date adds 2 messages.
 #[test]
-fn what_calm_operations_cost() {
+fn cost_of_fault_free_operations() {
     let (read, write) = (Op::Read { key: 0 }, |value| Op::Write { key: 0, value });
     let ops = [write(1), read, Op::Move { range: Range(0), to: NodeId(2) }, write(2), read];
     let (outcome, record) = run_ok(&sharded(), &case(&ops));

@@ -63,7 +63,7 @@ impl Scenario for Restless {
 
 #[test]
 #[ignore = "slow"]
-fn a_run_without_an_end_is_made_smaller_by_parts_of_runs() {
+fn a_run_without_an_end_is_shrunk_by_parts_of_runs() {
     const LIVELOCK: &str = "progress / livelock";
     let mut cases = (0..).map(|index| {
         let case = case_of_seed(&Restless, seed_of(1, index), &CaseOptions::default());

@@ -26,7 +26,7 @@ fn case(scenario: &str, ops: &[Op]) -> Case<Op, Config> {
 
 /// Without a conflict, a sale takes 4 messages and 1 forced write.
 #[test]
-fn what_a_calm_sale_costs() {
+fn cost_of_a_fault_free_sale() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Sell { item: Item(0) }]));
     let expected = [
         (WORKER, EventKind::Send, "Read"),
@@ -40,7 +40,7 @@ fn what_a_calm_sale_costs() {
 
 /// A read takes 2 messages.
 #[test]
-fn what_a_calm_look_costs() {
+fn cost_of_a_fault_free_look() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Look { item: Item(0) }]));
     let expected = [(WORKER, EventKind::Send, "Read"), (STORE, EventKind::Send, "Row")];
     assert_eq!(effects(&record.events), expected);
@@ -48,7 +48,7 @@ fn what_a_calm_look_costs() {
 
 /// Open, read and execute are round trips, and close is one message: 7 messages and 1 forced write.
 #[test]
-fn what_a_calm_sale_under_watch_costs() {
+fn cost_of_a_fault_free_sale_under_watch() {
     let (_, record) = run_ok(&watch(), &case("watch", &[Op::Sell { item: Item(0) }]));
     let expected = [
         (WORKER, EventKind::Send, "Open"),
@@ -66,7 +66,7 @@ fn what_a_calm_sale_under_watch_costs() {
 /// Open, lock, update and commit are round trips, and close is one message: 9 messages and 1 forced
 /// write.
 #[test]
-fn what_a_calm_sale_under_a_row_lock_costs() {
+fn cost_of_a_fault_free_sale_under_a_row_lock() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Sell { item: Item(0) }]));
     let expected = [
         (WORKER, EventKind::Send, "Open"),
@@ -85,7 +85,7 @@ fn what_a_calm_sale_under_a_row_lock_costs() {
 
 /// A read that does not lock the row takes 5 messages.
 #[test]
-fn what_a_calm_look_past_a_row_lock_costs() {
+fn cost_of_a_fault_free_look_past_a_row_lock() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Look { item: Item(0) }]));
     let expected = [
         (WORKER, EventKind::Send, "Open"),

@@ -114,7 +114,7 @@ fn it_holds_whichever_two_nodes_are_lost_wherever() {
 /// never generates restarts.
 #[test]
 #[ignore = "slow"]
-fn it_holds_whichever_two_nodes_start_again_wherever() {
+fn it_holds_whichever_two_nodes_restart_wherever() {
     for down in [1, 150, 400, 1_000].map(Duration::from_millis) {
         let (ends, _) = struck_wherever(|node| Kind::Crash { node, down });
         assert_eq!(ends.into_keys().collect::<Vec<_>>(), ["holds"], "down for {down:?}");

@@ -36,7 +36,7 @@ fn op(steps: &[(u8, Action)]) -> Op {
 /// A transaction that writes w keys and reads r others takes 5w + 2r + 10 messages and w + 2 forced
 /// writes. A read-only one takes 2r + 2 messages. The oracle forces once per block of timestamps.
 #[test]
-fn what_calm_transactions_cost() {
+fn cost_of_fault_free_transactions() {
     let write = op(&[(0, Action::Append), (1, Action::Append), (2, Action::Read)]);
     let read = op(&[(0, Action::Read), (1, Action::Read)]);
     let case = case("percolator", Isolation::Snapshot, &[write, read]);
@@ -66,7 +66,7 @@ fn what_calm_transactions_cost() {
 /// Moving a directory writes its old entry, its new entry and its own row. The rows of its new
 /// ancestors are rewritten unchanged.
 #[test]
-fn what_a_calm_rename_costs() {
+fn cost_of_a_fault_free_rename() {
     let rename = op(&[(entry(0, 0).0, Action::Rename(entry(2, 1)))]);
     let case = case("file_system", Isolation::Serializable, &[rename]);
     let (outcome, record) = run_ok(&file_system(), &case);
@@ -103,7 +103,7 @@ fn small_campaigns_hold() {
 
 #[test]
 #[ignore = "slow"]
-fn messages_that_come_twice_do_no_harm() {
+fn duplicate_messages_do_no_harm() {
     copies_do_no_harm(&percolator());
 }
 
