@@ -137,11 +137,13 @@ pub(crate) fn run(_: Body<'_>, _: Job, _: Shown, _: Option<&Server>) -> Ran {
     Outcome::unknown(WHY.to_owned()).into()
 }
 
+/// A run, which cannot exist on this platform. So its methods are unreachable.
 #[derive(Clone)]
 pub(crate) struct SharedRun {
     nothing: Box<Nothing>,
 }
 
+/// A type without values.
 #[derive(Clone, Copy)]
 enum Nothing {}
 
