@@ -144,7 +144,7 @@ fn decimal(text: &str, decimal_comma: bool) -> Option<Moment> {
     let is_separator = |c: char| c == separator || c.is_whitespace() || matches!(c, '\'' | '_');
     let (negative, text) = match text.strip_prefix(['-', '−']) {
         Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
+        None => (false, text.trim_prefix('+')),
     };
     let (whole, rest) = text.split_once(point).map_or((text, None), |(a, b)| (a, Some(b)));
     let mut groups = whole.split(is_separator);
@@ -169,7 +169,9 @@ fn decimal(text: &str, decimal_comma: bool) -> Option<Moment> {
         expanded => {
             let (whole, fraction) = digits(expanded.word()?);
             let fraction = fraction.strip_prefix('.').or(fraction.is_empty().then_some(""))?;
-            (whole.len() <= MAX_DIGITS).then_some(())?;
+            if whole.len() > MAX_DIGITS {
+                return None;
+            }
             Moment::new(whole.parse().ok()?, fraction)
         }
     };
@@ -210,7 +212,7 @@ fn date_and_time(text: &str, order: DateOrder) -> Option<(Notation, Moment)> {
         None => hour,
     };
     let time = Time::new(hour, minute.parse().ok()?, second.parse().ok()?, 0).ok()?;
-    let before = before.strip_suffix(['T', 't']).unwrap_or(before);
+    let before = before.trim_suffix(['T', 't']);
     let (notation, day) = match before {
         "" if suffix.year.is_none() => (Notation::TimeOfDay(suffix.zone), EPOCH.date()),
         _ => (Notation::Date(suffix.zone), day(before, suffix.year, order)?),
@@ -302,7 +304,9 @@ fn offset_seconds(text: &str) -> Option<i32> {
         None if text.len() == 4 => text.split_at_checked(2)?,
         None => (text, "0"),
     };
-    (is_digits(hours) && is_digits(minutes)).then_some(())?;
+    if !is_digits(hours) || !is_digits(minutes) {
+        return None;
+    }
     let (hours, minutes): (i32, i32) = (hours.parse().ok()?, minutes.parse().ok()?);
     let seconds = (hours < 24 && minutes < 60).then(|| 3600 * hours + 60 * minutes)?;
     Some(if sign == "-" { -seconds } else { seconds })
