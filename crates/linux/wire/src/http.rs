@@ -316,7 +316,9 @@ pub(super) fn decode(
         let Some(response) = Frame::response(replies.rest, request.title()) else { continue };
         let text = format!("{} {}", response.status, text::of(&response.body));
         let result = if response.status < 400 { Ok(text) } else { Err(text) };
-        exchanges.last_mut()?.answer(replies.at..replies.at + response.len, result);
+        let exchange = exchanges.last_mut()?;
+        exchange.answer(replies.at..replies.at + response.len, result);
+        exchange.status = Some(response.status);
         replies.take(response.len)?;
 
         // The rest is another protocol, such as WebSocket, or a tunnel.

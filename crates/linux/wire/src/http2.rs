@@ -310,6 +310,7 @@ pub(super) fn decode(
         if let Some(response) = server.streams.get(&stream).filter(|half| half.is_complete) {
             let result = response.describe_response(request.header(":path"));
             exchange.answer(response.bytes.clone(), result);
+            exchange.status = response.header(":status").parse().ok();
         } else if let Some(notice) =
             server.go_aways.iter().find(|notice| notice.last_stream < stream)
         {

@@ -64,6 +64,8 @@ pub struct Exchange {
     pub reply: Option<Message>,
     /// Whether the reply is an error.
     pub is_error: bool,
+    /// The status of an HTTP reply.
+    pub status: Option<u16>,
     /// Set for a gRPC call whose reply has not ended.
     pub stream: Option<Stream>,
 }
@@ -122,7 +124,7 @@ impl Exchange {
         text: impl Into<String>,
     ) -> Self {
         let request = Message { bytes, text: text.into() };
-        Self { request, language, intent, reply: None, is_error: false, stream: None }
+        Self { request, language, intent, reply: None, is_error: false, status: None, stream: None }
     }
 
     /// Sets the reply. `Err` holds the text of an error that the server has sent.

@@ -52,6 +52,8 @@ pub(crate) struct Step {
     pub(crate) is_commit: bool,
     /// What it does, in the words of its protocol if that is known.
     pub(crate) text: String,
+    /// The short form of the message that it sends, if its protocol is known.
+    pub(crate) message: Option<String>,
 }
 
 impl Step {
@@ -269,6 +271,7 @@ impl Finder {
             is_near_sync: self.synced.remove(&effect.node),
             is_commit: false,
             text: describe(run, effect),
+            message: run.names.get(&effect.at).cloned(),
         });
     }
 

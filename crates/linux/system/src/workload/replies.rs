@@ -142,7 +142,7 @@ fn check(
     };
 
     // A client answers a challenge for credentials with another request.
-    let is_challenge = reply.text.starts_with("401 ") && !is_last;
+    let is_challenge = exchange.status == Some(401) && !is_last;
     if exchange.is_error && !is_challenge {
         return Some(Problem::error(request, &reply.text));
     }

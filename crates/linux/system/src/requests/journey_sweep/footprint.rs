@@ -22,8 +22,9 @@ impl Footprint {
         let mut footprint = Self::default();
         for message in messages {
             let text = message.to_uppercase().replace(['"', '`'], "");
-            let words =
-                Vec::from_iter(text.split([' ', '(', ')', ';']).filter(|word| !word.is_empty()));
+            let words = text.split([' ', '(', ')', ';']).filter(|word| !word.is_empty());
+            // The empty word stands before the first keyword.
+            let words = Vec::from_iter([""].into_iter().chain(words));
 
             let mut has_table = false;
             for triple in words.windows(3) {
@@ -53,26 +54,24 @@ impl Footprint {
 
 /// Returns whether neither of two writes changes a table that the other uses.
 pub(super) fn are_apart(one: &[Step], other: &[Step]) -> bool {
-    let [one, other] = [one, other]
-        .map(|steps| Footprint::of(steps::requests(steps).map(|index| &*steps[index].text)));
+    let [one, other] = [one, other].map(|steps| {
+        let messages = steps::requests(steps).map(|index| steps[index].message.as_deref());
+        Footprint::of(messages.collect::<Option<Vec<_>>>()?)
+    });
     one.zip(other).is_some_and(|(one, other)| one.is_apart_from(&other))
 }
 
 #[test]
 fn only_understood_statements_keep_writes_apart() {
-    let comment = [
-        "send BEGIN to db",
-        "send SELECT id FROM posts to db",
-        "send INSERT INTO comments (text) to db",
-    ];
+    let comment = ["BEGIN", "SELECT id FROM posts", "INSERT INTO comments (text)"];
     let comment = Footprint::of(comment).expect("a footprint");
 
     for (statement, is_apart) in [
-        ("send UPDATE users SET name = $1 to db", Some(true)),
-        ("send DELETE FROM \"public\".\"posts\" to db", Some(false)),
-        ("send UPDATE users SET n = (SELECT count(*) FROM comments) to db", Some(false)),
-        ("send SELECT 1 FROM users FOR UPDATE to db", None),
-        ("send INCR visits to cache", None),
+        ("UPDATE users SET name = $1", Some(true)),
+        ("DELETE FROM \"public\".\"posts\"", Some(false)),
+        ("UPDATE users SET n = (SELECT count(*) FROM comments)", Some(false)),
+        ("SELECT 1 FROM users FOR UPDATE", None),
+        ("INCR visits", None),
     ] {
         let other = Footprint::of([statement]);
         assert_eq!(other.map(|other| other.is_apart_from(&comment)), is_apart, "{statement}");
