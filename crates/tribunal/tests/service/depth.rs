@@ -80,13 +80,20 @@ reports!(a_busy_service_gets_only_short_gaps, {faults: "none", seeds: 60}, {},
 /// The request that removes the last record of the stack. Any other byte is a record to add.
 const POP: u8 = 0;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StackBug {
+    /// A pop goes on after a failed sync, and the next push leaves a hole.
+    IgnoresFailedPop,
+    /// A start removes the file before it renames the new one.
+    RemovesBeforeRename,
+}
+
 /// Serves a stack of bytes in a file, where a zero ends the stack. After an error it stops, so that
-/// a restart reads the file again. With the bug, a pop goes on instead, and the next push leaves a
-/// hole.
-async fn serve_stack(address: SocketAddr, path: PathBuf, has_bug: bool) -> io::Result<()> {
+/// a restart reads the file again.
+async fn serve_stack(address: SocketAddr, path: PathBuf, bug: Option<StackBug>) -> io::Result<()> {
     let mut records = fs::read(&path).unwrap_or_default();
     records.truncate(records.iter().position(|record| *record == POP).unwrap_or(records.len()));
-    let file = rewrite(&path, &records)?;
+    let file = rewrite(&path, &records, bug)?;
 
     let listener = TcpListener::bind(address).await?;
     loop {
@@ -100,7 +107,7 @@ async fn serve_stack(address: SocketAddr, path: PathBuf, has_bug: bool) -> io::R
         } else if let Some(last) = records.len().checked_sub(1) {
             file.set_len(last as u64)?;
             match file.sync_all() {
-                Err(_) if has_bug => continue,
+                Err(_) if bug == Some(StackBug::IgnoresFailedPop) => continue,
                 synced => synced?,
             }
             reply = records.remove(last);
@@ -110,20 +117,23 @@ async fn serve_stack(address: SocketAddr, path: PathBuf, has_bug: bool) -> io::R
 }
 
 /// Replaces a file durably.
-fn rewrite(path: &Path, bytes: &[u8]) -> io::Result<File> {
+fn rewrite(path: &Path, bytes: &[u8], bug: Option<StackBug>) -> io::Result<File> {
     let temporary = path.with_extension("new");
     let file = File::create(&temporary)?;
     file.write_all_at(bytes, 0)?;
     file.sync_all()?;
+    if bug == Some(StackBug::RemovesBeforeRename) && path.exists() {
+        fs::remove_file(path)?;
+    }
     fs::rename(temporary, path)?;
     File::open(path.parent().expect("a folder"))?.sync_all()?;
     Ok(file)
 }
 
-async fn keeps_its_stack(trial: Trial, has_bug: bool) -> Verdict {
+async fn keeps_its_stack(trial: Trial, bug: Option<StackBug>) -> Verdict {
     let machine = trial.node("stack");
     let path = machine.folder().join("records");
-    machine.serve(move |address| serve_stack(address, path.clone(), has_bug));
+    machine.serve(move |address| serve_stack(address, path.clone(), bug));
 
     let op =
         |nth| prop_oneof![2 => Just(StackOp::Push(u64::from(nth) + 1)), 1 => Just(StackOp::Pop)];
@@ -140,15 +150,19 @@ async fn keeps_its_stack(trial: Trial, has_bug: bool) -> Verdict {
 }
 
 reports!(the_sweep_fails_one_particular_sync, {faults: "", seeds: 200, calls: None}, {},
-    async |trial| keeps_its_stack(trial, true).await,
+    async |trial| keeps_its_stack(trial, Some(StackBug::IgnoresFailedPop)).await,
+    ["not linearizable", "seed 0x517e"]);
+
+reports!(the_sweep_crashes_a_recovery, {faults: "restart", seeds: 200, calls: None}, {},
+    async |trial| keeps_its_stack(trial, Some(StackBug::RemovesBeforeRename)).await,
     ["not linearizable", "seed 0x517e"]);
 
 reports!(the_sweep_hits_every_site_of_correct_code, {faults: "", seeds: 160, calls: None}, {},
-    async |trial| keeps_its_stack(trial, false).await,
+    async |trial| keeps_its_stack(trial, None).await,
     ["HOLDS", "a fault at 6 of 6 call sites"]);
 
 reports!(a_short_search_lists_the_sites_that_it_missed, {faults: "", seeds: 10, calls: None}, {},
-    async |trial| keeps_its_stack(trial, false).await,
+    async |trial| keeps_its_stack(trial, None).await,
     ["a fault at 2 of 6 call sites", "not exercised   a fault at stack: ", ", in P"]);
 
 /// The round trips with a witness in which a node takes over from a peer.

@@ -30,8 +30,6 @@ pub fn system_calls() -> u64 {
 /// A preemption that has happened.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Preempted {
-    /// The thread's machine.
-    pub machine: Id,
     /// The entry with which a [`Schedule`] reproduces this preemption.
     pub preemption: Preemption,
     /// The number of the thread's last system call.
@@ -70,7 +68,6 @@ pub fn preemptions() -> Vec<Preempted> {
         places.extend(crate::host::stop_places(&project, MAX_PLACES));
 
         let describe = |(index, own): (usize, &scheduler::Preempted)| Preempted {
-            machine: own.machine,
             preemption: own.preemption.clone(),
             call: own.call,
             target: own.target.clone(),

@@ -10,7 +10,7 @@
 
 use super::{Scheduler, Status, TIME_SLICE, Thread};
 use crate::descriptor::Kind;
-use crate::id::{Id, ThreadId};
+use crate::id::ThreadId;
 use crate::log::Activity;
 use crate::machine::{CallNumber, Point, Preemption, Schedule};
 use crate::memory::Addr;
@@ -40,7 +40,6 @@ const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
 
 /// A preemption that has happened.
 pub(crate) struct Preempted {
-    pub(crate) machine: Id,
     pub(crate) preemption: Preemption,
     /// The number of the thread's last system call.
     pub(crate) call: Option<i64>,
@@ -137,7 +136,7 @@ impl Kernel {
         } else {
             None
         };
-        self.scheduler.preempted.push(Preempted { machine, preemption, call, target, stack });
+        self.scheduler.preempted.push(Preempted { preemption, call, target, stack });
     }
 
     /// Names the file or the socket of a thread's last call.

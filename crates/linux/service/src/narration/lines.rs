@@ -57,7 +57,7 @@ pub(super) fn lines(
 
     for (index, event) in narrated_events(record) {
         lines.narrator.advance(index, event);
-        // A rename decides which data survives, so it ranks with the writes and the syncs.
+        // A rename or a removal decides which data survives, so it ranks with the writes and the syncs.
         if !lines.is_verbatim && run.meanings.get(&index) == Some(&Meaning::NameChange) {
             lines.narrator.add(event, Rank::Written, format!("({})", event.text));
         } else {

@@ -7,7 +7,7 @@
 //! The updates build on the damage, and the restart makes the machine rely on its disk. A later
 //! update can also repair the damage, so some cases leave out those steps.
 
-use super::{Batch, SPACING, Site, SpareOp, Visit, add_call, host, set_heal};
+use super::{Batch, SPACING, Since, Site, SpareOp, Visit, add_call, host, set_heal};
 use crate::kinds::pick;
 use crate::scenario::anchors::{Anchor, Event};
 use crate::scenario::{Service, ServiceCase};
@@ -26,9 +26,11 @@ pub(super) const SITE_KINDS: Faults =
 const STOPS: [FaultKind; 3] = [Restart, Crash, PowerLoss];
 
 /// The id of the fault at the site.
-const FAULT_ID: u32 = 0;
+pub(super) const FAULT_ID: u32 = 0;
 /// The id of the restart that follows it.
-pub(super) const RESTART_ID: u32 = 1;
+const RESTART_ID: u32 = 1;
+/// The id of the restart that leads to a site of a recovery.
+const FIRST_RESTART_ID: u32 = 2;
 
 /// How many disk errors a site gets for each other fault.
 const DISK_ERROR_WEIGHT: usize = 4;
@@ -67,10 +69,13 @@ pub(super) enum Deviation {
 
 impl Deviation {
     /// Returns those that a site gets. Disk errors come first and are listed several times, because
-    /// the other cases aim at them least.
+    /// the other cases aim at them least. A recovery serves no client yet, so it gets fewer.
     pub(super) fn all_at(site: &Site, service: &Service, case: &ServiceCase) -> Vec<Self> {
         let mut all = vec![Self::DiskError; DISK_ERROR_WEIGHT];
         all.extend([Self::Break, Self::Stop, Self::Delay, Self::HangUp]);
+        if let Since::Restart(_) = site.visits[0].since {
+            all = vec![Self::Stop, Self::DiskError];
+        }
         all.retain(|deviation| deviation.applies(service, case, site));
         all
     }
@@ -96,6 +101,23 @@ impl Deviation {
     }
 }
 
+/// Returns a fault that restarts a node at once after the calls of `calm`, if the test allows one.
+pub(super) fn first_restart(service: &Service, calm: &ServiceCase, node: NodeId) -> Option<Fault> {
+    let machine = &calm.nodes[node.index()];
+    let kind = STOPS.into_iter().find(|kind| service.allows_fault(machine, *kind))?;
+    let kind = stop_of(kind, node, Duration::ZERO);
+    Some(Fault { id: FIRST_RESTART_ID, place: Place::At(calm.heal_at), kind })
+}
+
+/// Returns a fault of one of the kinds in [`STOPS`].
+fn stop_of(kind: FaultKind, node: NodeId, down: Duration) -> Kind {
+    match kind {
+        PowerLoss => Kind::PowerLoss { nodes: vec![node], down },
+        Crash => Kind::Crash { node, down },
+        _ => Kind::Restart { node },
+    }
+}
+
 /// Returns the case with this seed, in which a deviation happens at one visit of a site.
 pub(super) fn case(
     service: &Service,
@@ -109,6 +131,9 @@ pub(super) fn case(
     let now = Duration::from_nanos(visit.effect.at);
     let mut case = ServiceCase { seed, ..batch.calm.clone() };
     case.calls.retain(|call| call.at <= now);
+    if let Since::Restart(restart) = &visit.since {
+        case.faults.push(restart.clone());
+    }
 
     let skipped = rng.below(batch.spare_ops.len() as u64 / 4 + 1) as usize;
     let ops = &batch.spare_ops[skipped..];
@@ -192,8 +217,11 @@ impl Builder<'_> {
     }
 
     fn hang_up(&mut self) -> Duration {
-        let after = Duration::from_nanos(self.visit.effect.at - self.visit.call_began);
-        let place = Place::Call(self.visit.call);
+        let Since::Call { id, began } = self.visit.since else {
+            unreachable!("only the sites of calls get a hang-up")
+        };
+        let after = Duration::from_nanos(self.visit.effect.at - began);
+        let place = Place::Call(id);
         self.case.faults.push(Fault { id: FAULT_ID, place, kind: Kind::ClientCrash { after } });
         self.hold(HANG_UP_TIME);
         HANG_UP_TIME
@@ -219,7 +247,7 @@ impl Builder<'_> {
             awaits_close: None,
             step: Some(self.site.name.clone()),
         };
-        let since = Origin::Call(self.visit.call);
+        let since = self.visit.since.origin();
         self.case.anchors.push(Anchor {
             places,
             since,
@@ -236,15 +264,15 @@ impl Builder<'_> {
         let mut kinds = STOPS.to_vec();
         kinds.retain(|kind| self.service.allows_fault(machine, *kind));
 
-        Some(match kinds.get(self.rng.below(kinds.len().max(1) as u64) as usize)? {
-            PowerLoss => {
-                machine.choices.loses_all = self.rng.below(2) == 0;
-                machine.choices.loss_seed = Some(self.rng.below(1 << 16) as u32);
-                Kind::PowerLoss { nodes: vec![node], down }
-            }
-            Crash => Kind::Crash { node, down },
-            _ => Kind::Restart { node },
-        })
+        let kind = *kinds.get(self.rng.below(kinds.len().max(1) as u64) as usize)?;
+        // These choices would also change an earlier power loss, and so the recovery from it.
+        let has_lost_power =
+            matches!(self.visit.since, Since::Restart(Fault { kind: Kind::PowerLoss { .. }, .. }));
+        if kind == PowerLoss && !has_lost_power {
+            machine.choices.loses_all = self.rng.below(2) == 0;
+            machine.choices.loss_seed = Some(self.rng.below(1 << 16) as u32);
+        }
+        Some(stop_of(kind, node, down))
     }
 
     fn startup_time(&self) -> Duration {
@@ -309,7 +337,10 @@ impl Builder<'_> {
             self.ops = rest;
 
             self.now += interval;
-            let same = self.case.calls[self.visit.call as usize].to;
+            let same = match self.visit.since {
+                Since::Call { id, .. } => self.case.calls[id as usize].to,
+                Since::Restart(_) => self.node(),
+            };
             let to = (self.rng.below(2) == 0).then_some(same);
             add_call(&mut self.case, self.now, next.op.clone(), to, &mut self.rng);
         }

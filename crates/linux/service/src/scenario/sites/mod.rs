@@ -8,6 +8,9 @@
 //! kind of operation, such as `db: sync wal, in Delete`. Each case of the batch repeats that run up
 //! to one site, injects one fault there, and goes on with operations, a restart and reads.
 //!
+//! Recovery code runs only after a fault. So a second run restarts one machine after the same
+//! operations, and collects what that then does to its disk, such as `db: write wal, at a restart`.
+//!
 //! Every batch has other operations and settings, so a long search keeps finding new sites. A
 //! batch depends only on its seed and the code, so all shards and `--seed` plan the same cases.
 
@@ -18,15 +21,16 @@ use super::timing::setup_time;
 use super::{Service, ServiceCase, names, role, sweep, variations, vary};
 use crate::evidence::Fact;
 use crate::kinds::pick;
-use deviation::{Deviation, RESTART_ID, SITE_KINDS};
+use deviation::{Deviation, FAULT_ID, SITE_KINDS};
 use explorer::Data;
 use explorer::simulator::OpTraits;
 use node::{NodeId, Rng, mix};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use world::{Call, Seed};
+use world::parts::Syscall;
+use world::{Call, Fault, Origin, Seed};
 
 /// The top bits of the sweep's seeds. The next ones select a batch, and the last a case in it.
 const TAG: u64 = 0x517e << 48;
@@ -42,6 +46,8 @@ const KEPT_BATCHES: usize = 4;
 
 /// The time between two calls. Most take less, so a site belongs to the latest call.
 const SPACING: Duration = Duration::from_millis(100);
+/// The time after a restart, beyond the test's `startup_time`, that counts as the recovery.
+const RECOVERY_TIME: Duration = Duration::from_millis(500);
 /// A batch draws this many operations for each call of a case, so that its cases can choose.
 const OPS_PER_CALL: usize = 4;
 
@@ -57,6 +63,8 @@ pub(crate) struct SiteSweep {
 /// A run without faults, and the cases that deviate from it.
 struct Batch {
     calm: ServiceCase,
+    /// The case with a restart, if it has not passed. It then counts as the batch's first case.
+    failed_recovery: Option<ServiceCase>,
     /// The operations that follow those of `calm`, in the order in which they were drawn.
     spare_ops: Vec<SpareOp>,
     sites: Vec<Site>,
@@ -72,19 +80,34 @@ struct SpareOp {
 /// The system calls that count as one place in the code.
 struct Site {
     name: String,
-    /// Those of the run without faults. The list is never empty.
+    /// Those of the run in which the site was found. The list is never empty.
     visits: Vec<Visit>,
 }
 
-/// One system call of the run without faults.
+/// One system call at a site.
 struct Visit {
     effect: Effect,
-    /// The id of the latest call to have begun.
-    call: u32,
-    /// When that call began, in nanoseconds.
-    call_began: u64,
+    since: Since,
     /// The position among its machine's effects with the same label since then, from 1.
     nth: u32,
+}
+
+/// The step of a case after which a system call comes.
+#[derive(Clone)]
+enum Since {
+    /// The latest call, which began at this time in nanoseconds.
+    Call { id: u32, began: u64 },
+    /// The fault that restarts its machine.
+    Restart(Fault),
+}
+
+impl Since {
+    fn origin(&self) -> Origin {
+        match self {
+            Self::Call { id, .. } => Origin::Call(*id),
+            Self::Restart(fault) => Origin::Fault(fault.id),
+        }
+    }
 }
 
 impl SiteSweep {
@@ -132,6 +155,9 @@ impl Service {
         let batch = self.sites.as_ref()?.batch(self, run_seed(seed)?);
         let position = (seed.0 % BATCH) as usize;
 
+        if position == 0 && batch.failed_recovery.is_some() {
+            return batch.failed_recovery.clone();
+        }
         // The run without faults may have failed, so it counts as a case. The rest become random.
         if batch.plan.is_empty() {
             return (position == 0).then(|| batch.calm.clone());
@@ -159,7 +185,7 @@ pub(super) fn run_seed(Seed(seed): Seed) -> Option<Seed> {
 /// Returns the fact that a case has hit its site, given how many of its faults have struck.
 pub(crate) fn site_hit(case: &ServiceCase, struck: usize) -> Option<Fact> {
     run_seed(case.seed)?;
-    let restarts = case.faults.iter().filter(|fault| fault.id == RESTART_ID).count();
+    let restarts = case.faults.iter().filter(|fault| fault.id != FAULT_ID).count();
     let site = sweep::step_name(case).filter(|_| struck > restarts)?;
     Some(Fact::SiteHit(site.to_owned()))
 }
@@ -178,6 +204,13 @@ impl Batch {
         let calm = calm_case(service, seed, ops, rng);
 
         let mut sites = trace(&calm).map_or_default(|run| find_sites(&calm, run));
+        let mut failed_recovery = None;
+        if let Some(recovery) = Recovery::after(&calm, &sites, service) {
+            match trace(&recovery.case) {
+                Some(run) => sites.extend(recovery.find_sites(run)),
+                None => failed_recovery = Some(recovery.case),
+            }
+        }
         sites.retain(|site| !Deviation::all_at(site, service, &calm).is_empty());
 
         // A batch may end before its plan does, so every site gets one fault before any gets two.
@@ -195,7 +228,7 @@ impl Batch {
         shuffle(&mut later, rng);
         plan.extend(later);
 
-        Self { calm, spare_ops, sites, plan }
+        Self { calm, failed_recovery, spare_ops, sites, plan }
     }
 }
 
@@ -269,10 +302,58 @@ fn find_sites(case: &ServiceCase, run: Insight) -> Vec<Site> {
         let nth = counts.entry((**id, effect.node, effect.label.clone())).or_default();
         *nth += 1;
         let name = format!("{}: {}{}", group.0, action(case, &effect), during(&call.text));
-        let visit = Visit { effect, call: **id, call_began: call.at, nth: *nth };
-        sites.entry(name).or_default().push(visit);
+        let since = Since::Call { id: **id, began: call.at };
+        sites.entry(name).or_default().push(Visit { effect, since, nth: *nth });
     }
     sites.into_iter().map(|(name, visits)| Site { name, visits }).collect()
+}
+
+/// A case that restarts one machine after the calls of a run without faults.
+struct Recovery {
+    case: ServiceCase,
+    node: NodeId,
+    restart: Fault,
+    restarted_at: Duration,
+}
+
+impl Recovery {
+    /// Returns `None` unless a machine that may be restarted changes its disk at one of the sites.
+    fn after(calm: &ServiceCase, sites: &[Site], service: &Service) -> Option<Self> {
+        let effects = sites.iter().flat_map(|site| &site.visits).map(|visit| &visit.effect);
+        let writers = effects.filter(|effect| changes_disk(effect)).map(|effect| effect.node);
+        let writers = Vec::from_iter(BTreeSet::from_iter(writers));
+        let node = *writers.get((calm.seed.0 / BATCH) as usize % writers.len().max(1))?;
+
+        let restart = deviation::first_restart(service, calm, node)?;
+        let restarted_at = calm.heal_at;
+        let startup_time = service.test.times.startup_time.unwrap_or_default();
+        let mut case = calm.clone();
+        case.faults.push(restart.clone());
+        set_heal(&mut case, restarted_at + startup_time + RECOVERY_TIME, service);
+        Some(Self { case, node, restart, restarted_at })
+    }
+
+    /// Groups the changes that the machine has made to its disk between its restart and the heal.
+    fn find_sites(&self, run: Insight) -> Vec<Site> {
+        let group = &self.case.nodes[self.node.index()].name.0;
+        let period = self.restarted_at..self.case.heal_at;
+
+        let mut sites = BTreeMap::<String, Vec<Visit>>::new();
+        for effect in run.effects {
+            let is_in_period = period.contains(&Duration::from_nanos(effect.at));
+            if effect.node == self.node && is_in_period && changes_disk(&effect) {
+                let name = format!("{group}: {}, at a restart", effect.label);
+                let visits = sites.entry(name).or_default();
+                let nth = visits.len() as u32 + 1;
+                visits.push(Visit { effect, since: Since::Restart(self.restart.clone()), nth });
+            }
+        }
+        sites.into_iter().map(|(name, visits)| Site { name, visits }).collect()
+    }
+}
+
+fn changes_disk(effect: &Effect) -> bool {
+    effect.call.is_some_and(|call| call != Syscall::Send)
 }
 
 /// Describes an effect. All members of a group, and all clients, count as one receiver.
