@@ -17,25 +17,43 @@ pub(crate) enum Move {
     Lost,
 }
 
+/// The events between which an insertion or a removal takes effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Window {
+    /// It takes effect after this event.
+    pub earliest: u32,
+    /// It takes effect before this event.
+    pub latest: u32,
+}
+
+/// The indices of a value's operations.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Places {
+    /// The insertion.
+    pub enter: u32,
+    /// The removal, or [`NONE`].
+    pub leave: u32,
+}
+
 /// A value that was in the container.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Item {
-    /// The events between which it is inserted. For a removed value, the second is no later than
-    /// the removal's completion.
-    pub enter: (u32, u32),
-    /// The events between which it is removed, which cannot precede its insertion. The second is
-    /// [`FAR`](super::FAR) if the outcome is unknown, and both are [`OPEN`] without a removal.
-    pub leave: (u32, u32),
+    /// When it is inserted. For a removed value, `latest` is no later than the removal's
+    /// completion.
+    pub enter: Window,
+    /// When it is removed, which cannot precede its insertion. `latest` is [`FAR`](super::FAR) if
+    /// the outcome is unknown, and both ends are [`OPEN`] without a removal.
+    pub leave: Window,
     /// The indices of its insertion and its removal.
-    pub places: (u32, u32),
+    pub places: Places,
     /// Its interned value.
     pub value: u32,
 }
 
 impl Item {
-    /// Whether it must be inside at some time: after `enter.1` and before `leave.0`.
+    /// Whether it must be inside at some time: after `enter.latest` and before `leave.earliest`.
     pub fn stays(&self) -> bool {
-        self.enter.1 < self.leave.0
+        self.enter.latest < self.leave.earliest
     }
 }
 
@@ -106,20 +124,21 @@ pub(crate) fn collect(
         };
         let Some(leave) = leave else {
             if enter.completed != OPEN {
-                let (leave, places) = ((OPEN, OPEN), (enter.place, NONE));
-                let enter = (enter.invoked, enter.completed);
+                let places = Places { enter: enter.place, leave: NONE };
+                let enter = Window { earliest: enter.invoked, latest: enter.completed };
+                let leave = Window { earliest: OPEN, latest: OPEN };
                 items.push(Item { enter, leave, places, value });
             }
             continue;
         };
-        let places = (enter.place, leave.place);
+        let places = Places { enter: enter.place, leave: leave.place };
         if leave.completed < enter.invoked {
             let reason = format!("{} was {left} before it was {entered}", name(value));
             // The removal alone is wrong, so the later addition must not be blamed.
-            return Err(Some(conflict([places.1], reason)));
+            return Err(Some(conflict([places.leave], reason)));
         }
-        let leave = (leave.invoked.max(enter.invoked), leave.completed);
-        let enter = (enter.invoked, enter.completed.min(leave.1));
+        let leave = Window { earliest: leave.invoked.max(enter.invoked), latest: leave.completed };
+        let enter = Window { earliest: enter.invoked, latest: enter.completed.min(leave.latest) };
         items.push(Item { enter, leave, places, value });
     }
     Ok(Items { items, empties, lost })
@@ -135,7 +154,8 @@ impl Presence {
     /// Computes the intervals for `items`.
     pub fn new(items: &[Item]) -> Self {
         let stays = items.iter().filter(|item| item.stays());
-        let mut keys: Vec<u64> = stays.map(|item| pack(item.enter.1, item.leave.0)).collect();
+        let mut keys: Vec<u64> =
+            stays.map(|item| pack(item.enter.latest, item.leave.earliest)).collect();
         keys.sort_unstable();
         let mut runs: Vec<(u32, u32)> = Vec::new();
         for key in keys {
@@ -162,16 +182,16 @@ impl Presence {
 /// a cover must exist.
 pub(crate) fn cover(items: impl Iterator<Item = Item>, from: u32, to: u32) -> Vec<Item> {
     let mut items: Vec<Item> = items.filter(Item::stays).collect();
-    items.sort_by_key(|item| item.enter.1);
+    items.sort_by_key(|item| item.enter.latest);
     let mut items = items.into_iter().peekable();
     let (mut chosen, mut until): (Vec<Item>, u32) = (Vec::new(), from);
     let mut best: Option<Item> = None;
     while until < to {
-        while let Some(item) = items.next_if(|item| item.enter.1 <= until) {
-            best = best.filter(|best| best.leave.0 >= item.leave.0).or(Some(item));
+        while let Some(item) = items.next_if(|item| item.enter.latest <= until) {
+            best = best.filter(|best| best.leave.earliest >= item.leave.earliest).or(Some(item));
         }
-        let Some(item) = best.filter(|best| best.leave.0 > until) else { break };
-        until = item.leave.0;
+        let Some(item) = best.filter(|best| best.leave.earliest > until) else { break };
+        until = item.leave.earliest;
         chosen.push(item);
     }
     chosen
@@ -185,7 +205,7 @@ pub(crate) fn never_empty(
     name: impl Fn(u32) -> String,
 ) -> Decision {
     let inside = cover(items.iter().copied(), empty.invoked, empty.completed);
-    let places = inside.iter().flat_map(|item| [item.places.0, item.places.1]);
+    let places = inside.iter().flat_map(|item| [item.places.enter, item.places.leave]);
     let names = list(inside.iter().map(|item| name(item.value)));
     let reason =
         format!("the {container} was observed empty, but {names} in it throughout the operation");

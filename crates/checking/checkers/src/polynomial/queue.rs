@@ -22,7 +22,7 @@
 //! assignment is left undecided.
 
 use super::blocks::{pack, sorted};
-use super::items::{self, Item, Items, Move, Presence, Words};
+use super::items::{self, Item, Items, Move, Places, Presence, Window, Words};
 use super::{FAR, NONE, OPEN, Span, conflict};
 use crate::Decision;
 use std::collections::VecDeque;
@@ -39,183 +39,294 @@ pub(crate) fn decide(
     let Items { mut items, empties, lost } = match items::collect(operations, values, &words, &name)
     {
         Ok(items) => items,
-        Err(conflict) => return conflict,
+        Err(decision) => return decision,
     };
     if !lost.is_empty()
-        && let Err(conflict) = give_away(&mut items, &lost, &name)
+        && let Err(decision) = assign_lost_dequeues(&mut items, &lost, &name)
     {
-        return Some(conflict);
+        return Some(decision);
     }
+
     let presence = Presence::new(&items);
-    let values = items.len();
+    let enqueued_count = items.len();
     for empty in &empties {
-        let Some(gap) = presence.gap(empty) else {
-            // Unknown-outcome dequeues cannot have taken the values that others returned.
-            items.truncate(values);
-            items.retain(|item| lost.is_empty() || item.leave.1 < FAR);
-            let presence = Presence::new(&items);
-            let empty = empties.iter().find(|empty| presence.gap(empty).is_none())?;
-            return Some(items::never_empty(&items, empty, "queue", &name));
+        let Some(moment) = presence.gap(empty) else {
+            // Drop the items that stand for the earlier empty dequeues.
+            items.truncate(enqueued_count);
+            return refute_empty_dequeue(items, &empties, &lost, &name);
         };
-        let (enter, leave, places) = ((gap, gap), (gap, gap), (empty.place, empty.place));
-        items.push(Item { enter, leave, places, value: NONE });
+        items.push(empty_dequeue_at(moment, empty));
     }
+
     Some(match sequence(&items) {
         Ok(sequence) => Decision::Order(schedule(&items, &sequence)),
-        Err((x, y)) => overtaken(&items[x], &items[y], &name),
+        Err(overtaking) => overtaking.to_conflict(&name),
     })
+}
+
+/// Returns the item that stands for an empty dequeue: no value, entering and leaving at `moment`.
+fn empty_dequeue_at(moment: u32, empty: &Span) -> Item {
+    let window = Window { earliest: moment, latest: moment };
+    let places = Places { enter: empty.place, leave: empty.place };
+    Item { enter: window, leave: window, places, value: NONE }
+}
+
+/// Returns whether an item has a dequeue, which may be an assigned one of unknown outcome.
+fn has_dequeue(item: &Item) -> bool {
+    item.leave.earliest != OPEN
+}
+
+/// Builds the conflict for an empty dequeue during which the queue cannot have been empty. Returns
+/// `None` if another assignment of values to the `lost` dequeues might avoid it.
+fn refute_empty_dequeue(
+    mut items: Vec<Item>,
+    empties: &[Span],
+    lost: &[Span],
+    name: impl Fn(u32) -> String,
+) -> Option<Decision> {
+    // Unknown-outcome dequeues cannot have taken the values that others returned, so only those
+    // prove that the queue was not empty.
+    if !lost.is_empty() {
+        items.retain(|item| item.leave.latest < FAR);
+    }
+
+    let presence = Presence::new(&items);
+    let empty = empties.iter().find(|empty| presence.gap(empty).is_none())?;
+    Some(items::never_empty(&items, empty, "queue", name))
 }
 
 /// Assigns values that were never dequeued to unknown-outcome dequeues, at least those that must
 /// have left because a later value did. Returns a conflict if there are too few dequeues.
-fn give_away(
+fn assign_lost_dequeues(
     items: &mut [Item],
     lost: &[Span],
     name: impl Fn(u32) -> String,
 ) -> Result<(), Decision> {
-    let mut left: Vec<Item> = items.iter().filter(|item| item.leave.0 != OPEN).copied().collect();
-    left.sort_by_key(|item| item.enter.0);
-    // For each suffix of `left`, the item whose dequeue completed first.
-    let mut first: Vec<Item> = left.clone();
-    for nth in (1..first.len()).rev() {
-        if first[nth].leave.1 < first[nth - 1].leave.1 {
-            first[nth - 1] = first[nth];
-        }
-    }
+    let dequeued = Dequeued::new(items);
     let mut stayed: Vec<usize> =
-        (0..items.len()).filter(|&nth| items[nth].leave.0 == OPEN).collect();
-    stayed.sort_by_key(|&nth| items[nth].enter.1);
-    for (rank, &nth) in stayed.iter().enumerate() {
-        let later = left.partition_point(|other| other.enter.0 < items[nth].enter.1);
-        let after = first.get(later);
-        let by = lost.get(rank).filter(|by| after.is_none_or(|x| by.invoked < x.leave.1));
-        match (by, after) {
-            (Some(by), _) => {
-                items[nth].leave = (by.invoked.max(items[nth].enter.0), FAR);
-                items[nth].places.1 = by.place;
-            }
-            (None, None) => break,
-            (None, Some(x)) => {
-                let before = stayed[..=rank].iter().map(|&nth| items[nth].places.0);
-                let known = lost[..rank.min(lost.len())].iter().map(|by| by.place);
-                let places = before.chain(known).chain([x.places.0, x.places.1]);
-                let reason = format!(
-                    "{} was enqueued before {} and never dequeued, but {} was",
-                    name(items[nth].value),
-                    name(x.value),
-                    name(x.value)
-                );
-                return Err(conflict(places, reason));
-            }
+        (0..items.len()).filter(|&index| !has_dequeue(&items[index])).collect();
+    stayed.sort_by_key(|&index| items[index].enter.latest);
+
+    for (rank, &index) in stayed.iter().enumerate() {
+        let follower = dequeued.first_to_leave_behind(&items[index]);
+
+        // A value leaves before those behind it, so its dequeue must be invoked before theirs
+        // complete. If 1 is enqueued before 2, a dequeue that is invoked after 2 was returned
+        // cannot have taken 1. The values before this one have used up `lost[..rank]`, and the rest
+        // are invoked in order: if the next is too late, all are.
+        let is_in_time =
+            |dequeue: &Span| follower.is_none_or(|other| dequeue.invoked < other.leave.latest);
+        if let Some(dequeue) = lost.get(rank)
+            && is_in_time(dequeue)
+        {
+            let item = &mut items[index];
+            item.leave = Window { earliest: dequeue.invoked.max(item.enter.earliest), latest: FAR };
+            item.places.leave = dequeue.place;
+            continue;
         }
+
+        // If nothing behind this value has left, it can stay in the queue, as can the later ones.
+        let Some(follower) = follower else { break };
+
+        let enqueues = stayed[..=rank].iter().map(|&earlier| items[earlier].places.enter);
+        let used_dequeues = lost.iter().take(rank).map(|dequeue| dequeue.place);
+        let of_follower = [follower.places.enter, follower.places.leave];
+        let reason = never_dequeued(&name(items[index].value), &name(follower.value));
+        return Err(conflict(enqueues.chain(used_dequeues).chain(of_follower), reason));
     }
     Ok(())
 }
 
+/// An index of the items that a dequeue has returned.
+struct Dequeued {
+    /// The items, by the invocation of their enqueues.
+    by_enqueue: Vec<Item>,
+    /// For each suffix of `by_enqueue`, the item whose dequeue completed first.
+    first_to_leave: Vec<Item>,
+}
+
+impl Dequeued {
+    fn new(items: &[Item]) -> Self {
+        let mut by_enqueue: Vec<Item> = items.iter().copied().filter(has_dequeue).collect();
+        by_enqueue.sort_by_key(|item| item.enter.earliest);
+
+        let mut first_to_leave = by_enqueue.clone();
+        for index in (1..first_to_leave.len()).rev() {
+            if first_to_leave[index].leave.latest < first_to_leave[index - 1].leave.latest {
+                first_to_leave[index - 1] = first_to_leave[index];
+            }
+        }
+        Self { by_enqueue, first_to_leave }
+    }
+
+    /// Returns the item whose dequeue completed first, among those whose enqueue was invoked after
+    /// that of `item` had completed.
+    fn first_to_leave_behind(&self, item: &Item) -> Option<&Item> {
+        let behind =
+            self.by_enqueue.partition_point(|other| other.enter.earliest < item.enter.latest);
+        self.first_to_leave.get(behind)
+    }
+}
+
 /// Selects one of an item's times.
-type Key = fn(&Item) -> u32;
+type TimeOf = fn(&Item) -> u32;
 
 /// A cursor over items sorted by one of their times, which skips those already taken.
 struct Cursor<'a> {
     items: &'a [Item],
-    key: Key,
-    order: Vec<u64>,
+    time_of: TimeOf,
+    /// The time and the index of each item, [packed](pack) and sorted.
+    keys: Vec<u64>,
     next: usize,
 }
 
+/// The item at a [`Cursor`].
+struct Head {
+    index: usize,
+    /// The time by which the cursor sorts it.
+    time: u32,
+}
+
+/// Unpacks an item's index from the low half of its key.
+fn index_of(key: u64) -> usize {
+    key as u32 as usize
+}
+
 impl<'a> Cursor<'a> {
-    fn new(items: &'a [Item], key: Key) -> Self {
-        let order = (0..).zip(items).map(|(nth, item)| pack(key(item), nth)).collect();
-        Self { items, key, order: sorted(order), next: 0 }
+    fn new(items: &'a [Item], time_of: TimeOf) -> Self {
+        let keys = (0..).zip(items).map(|(index, item)| pack(time_of(item), index)).collect();
+        Self { items, time_of, keys: sorted(keys), next: 0 }
     }
 
-    /// Returns the first item that is not taken, and its time.
-    fn first(&mut self, taken: &[bool]) -> Option<(usize, u32)> {
-        while let Some(&key) = self.order.get(self.next) {
-            let nth = key as u32 as usize;
-            if !taken[nth] {
-                return Some((nth, (self.key)(&self.items[nth])));
+    /// Returns the first item that is not taken.
+    fn first(&mut self, taken: &[bool]) -> Option<Head> {
+        while let Some(&key) = self.keys.get(self.next) {
+            let index = index_of(key);
+            if !taken[index] {
+                return Some(Head { index, time: (self.time_of)(&self.items[index]) });
             }
             self.next += 1;
         }
         None
     }
 
-    /// Advances past and returns the next item, if its time is at most `time`.
-    fn until(&mut self, time: u32) -> Option<usize> {
-        let key = *self.order.get(self.next)?;
-        (key <= pack(time, u32::MAX)).then(|| {
-            self.next += 1;
-            key as u32 as usize
-        })
+    /// Advances past the next item and returns its index, if its time is at most `time`.
+    fn next_until(&mut self, time: u32) -> Option<usize> {
+        let key = *self.keys.get(self.next)?;
+        if key > pack(time, u32::MAX) {
+            return None;
+        }
+        self.next += 1;
+        Some(index_of(key))
     }
 }
 
-/// Returns the order in which the items pass through the queue, or two items of which one must
-/// enter first and the other leave first.
-fn sequence(items: &[Item]) -> Result<Vec<u32>, (usize, usize)> {
-    let mut entering = Cursor::new(items, |item| item.enter.0);
-    let mut entered = Cursor::new(items, |item| item.enter.1);
-    let mut leaving = Cursor::new(items, |item| item.leave.0);
-    let mut left = Cursor::new(items, |item| item.leave.1);
+/// Returns the indices of the items in the order in which they pass through the queue, or two items
+/// that contradict each other.
+fn sequence(items: &[Item]) -> Result<Vec<u32>, Overtaking<'_>> {
+    let mut enqueue_starts = Cursor::new(items, |item| item.enter.earliest);
+    let mut enqueue_ends = Cursor::new(items, |item| item.enter.latest);
+    let mut dequeue_starts = Cursor::new(items, |item| item.leave.earliest);
+    let mut dequeue_ends = Cursor::new(items, |item| item.leave.latest);
     let mut taken = vec![false; items.len()];
-    // How many of its two operations can be first.
-    let mut able = vec![0_u8; items.len()];
+    // For each item, how many of its two operations can be first.
+    let mut can_be_first = vec![0_u8; items.len()];
     let mut ready: Vec<u32> = Vec::new();
     let mut sequence = Vec::with_capacity(items.len());
-    while let (Some((x, enter)), Some((y, leave))) = (entered.first(&taken), left.first(&taken)) {
-        for (cursor, time) in [(&mut entering, enter), (&mut leaving, leave)] {
-            while let Some(nth) = cursor.until(time) {
-                able[nth] += 1;
-                if able[nth] == 2 {
-                    ready.push(nth as u32);
+
+    while let Some(first_in) = enqueue_ends.first(&taken)
+        && let Some(first_out) = dequeue_ends.first(&taken)
+    {
+        // An operation can be first if it starts before any remaining one of its kind has ended.
+        for (starts, first_end) in
+            [(&mut enqueue_starts, first_in.time), (&mut dequeue_starts, first_out.time)]
+        {
+            while let Some(index) = starts.next_until(first_end) {
+                can_be_first[index] += 1;
+                if can_be_first[index] == 2 {
+                    ready.push(index as u32);
                 }
             }
         }
         if ready.is_empty() {
-            return Err((x, y));
+            let overtaken = &items[first_in.index];
+            let overtaker = &items[first_out.index];
+            return Err(Overtaking { overtaken, overtaker });
         }
-        for nth in ready.drain(..) {
-            taken[nth as usize] = true;
-            sequence.push(nth);
+
+        for index in ready.drain(..) {
+            taken[index as usize] = true;
+            sequence.push(index);
         }
     }
     Ok(sequence)
 }
 
+/// A dequeue that has its time, and waits for its position among the enqueues.
+struct PendingDequeue {
+    /// The event after which it takes effect.
+    time: u32,
+    /// The operation's index.
+    place: u32,
+}
+
 /// Orders the operations so that the items pass through in `sequence`, each as early as possible.
 fn schedule(items: &[Item], sequence: &[u32]) -> Vec<u32> {
     let mut order = Vec::with_capacity(2 * items.len());
-    let (mut enter, mut leave) = (0, 0);
-    // The time and the operation of each dequeue that is not in `order` yet.
-    let mut leaving: VecDeque<(u32, u32)> = VecDeque::new();
-    for &nth in sequence {
-        let Item { enter: (earliest, _), leave: (after, _), places, value } = items[nth as usize];
-        enter = enter.max(earliest);
-        while let Some(&(at, place)) = leaving.front()
-            && (at < enter || value == NONE)
+    let mut enqueue_time = 0;
+    let mut dequeue_time = 0;
+    let mut pending: VecDeque<PendingDequeue> = VecDeque::new();
+
+    for &index in sequence {
+        let item = &items[index as usize];
+        let is_empty_dequeue = item.value == NONE;
+        enqueue_time = enqueue_time.max(item.enter.earliest);
+
+        // An enqueue follows the dequeues of earlier times. An empty dequeue follows them all.
+        while let Some(dequeue) = pending.front()
+            && (dequeue.time < enqueue_time || is_empty_dequeue)
         {
-            order.push(place);
-            leaving.pop_front();
+            order.push(dequeue.place);
+            pending.pop_front();
         }
-        order.push(places.0);
-        if places.1 != NONE && value != NONE {
-            leave = leave.max(after).max(enter);
-            leaving.push_back((leave, places.1));
+        order.push(item.places.enter);
+
+        // A value leaves after it has entered, and after the value before it has left.
+        if item.places.leave != NONE && !is_empty_dequeue {
+            dequeue_time = dequeue_time.max(item.leave.earliest).max(enqueue_time);
+            pending.push_back(PendingDequeue { time: dequeue_time, place: item.places.leave });
         }
     }
-    order.extend(leaving.into_iter().map(|(_, place)| place));
+
+    order.extend(pending.into_iter().map(|dequeue| dequeue.place));
     order
 }
 
-/// Builds the conflict for a value that entered before another but left after it.
-fn overtaken(x: &Item, y: &Item, name: impl Fn(u32) -> String) -> Decision {
-    let (first, second) = (name(x.value), name(y.value));
-    let reason = match x.leave.0 {
-        OPEN => {
-            format!("{first} was enqueued before {second} and never dequeued, but {second} was")
-        }
-        _ => format!("{first} was enqueued before {second}, but dequeued after it"),
-    };
-    conflict([x.places.0, x.places.1, y.places.0, y.places.1], reason)
+/// Two items that contradict each other.
+struct Overtaking<'a> {
+    /// The one that must enter first.
+    overtaken: &'a Item,
+    /// The one that must leave first.
+    overtaker: &'a Item,
+}
+
+impl Overtaking<'_> {
+    /// Builds the conflict between the operations of the two items.
+    fn to_conflict(&self, name: impl Fn(u32) -> String) -> Decision {
+        let first = name(self.overtaken.value);
+        let second = name(self.overtaker.value);
+        let reason = if has_dequeue(self.overtaken) {
+            format!("{first} was enqueued before {second}, but dequeued after it")
+        } else {
+            never_dequeued(&first, &second)
+        };
+
+        let both = [self.overtaken.places, self.overtaker.places];
+        conflict(both.into_iter().flat_map(|places| [places.enter, places.leave]), reason)
+    }
+}
+
+/// Describes a value that stayed in the queue although one behind it left.
+fn never_dequeued(first: &str, second: &str) -> String {
+    format!("{first} was enqueued before {second} and never dequeued, but {second} was")
 }

@@ -19,7 +19,7 @@
 //! nobody popped, the most urgent first. That is a guess, so it can only yield an order.
 
 use super::blocks::pack;
-use super::items::{self, Item, Items, Move, Presence, Words};
+use super::items::{self, Item, Items, Move, Presence, Window, Words};
 use super::trees::{Alive, Depths, Reach};
 use super::{FAR, OPEN, Span, conflict};
 use crate::Decision;
@@ -42,17 +42,18 @@ pub(crate) fn decide(
         Ok(items) => items,
         Err(conflict) => return conflict,
     };
-    for item in items.iter_mut().filter(|item| item.leave.0 == OPEN) {
-        item.leave = (FAR, OPEN);
+    for item in items.iter_mut().filter(|item| item.leave.earliest == OPEN) {
+        item.leave = Window { earliest: FAR, latest: OPEN };
     }
-    let certain = lost.is_empty() || items.iter().all(|item| item.leave.0 != FAR);
+    let certain = lost.is_empty() || items.iter().all(|item| item.leave.earliest != FAR);
     let mut stuck = match arrange(items.clone(), &empties) {
         Ok(order) => return Some(Decision::Order(order)),
         Err(stuck) => stuck,
     };
     if !certain {
         // The values that were popped must have an order whatever became of the others.
-        let popped: Vec<Item> = items.iter().copied().filter(|item| item.leave.0 != FAR).collect();
+        let popped: Vec<Item> =
+            items.iter().copied().filter(|item| item.leave.earliest != FAR).collect();
         let Err(among_popped) = arrange(popped.clone(), &empties) else {
             return guess(&items, &empties, &lost).map(Decision::Order);
         };
@@ -81,10 +82,10 @@ fn arrange(mut items: Vec<Item>, empties: &[Span]) -> Result<Vec<u32>, Stuck> {
         moments.push((gap, empty.place, super::NONE));
     }
     let passing = items.iter().filter(|item| !item.stays());
-    moments.extend(passing.map(|item| (item.leave.0, item.places.0, item.places.1)));
+    moments.extend(passing.map(|item| (item.leave.earliest, item.places.enter, item.places.leave)));
     moments.sort_unstable();
     items.retain(Item::stays);
-    items.sort_by_key(|item| item.enter.1);
+    items.sort_by_key(|item| item.enter.latest);
     let steps = Layers::new(&items).peel().map_err(Stuck::Run)?;
     Ok(merge(&steps, &moments))
 }
@@ -98,7 +99,8 @@ fn guess(items: &[Item], empties: &[Span], lost: &[Span]) -> Option<Vec<u32>> {
         let mut guessed = items.to_vec();
         for (&(_, index), pop) in unpopped.iter().zip(lost) {
             let item = &mut guessed[index];
-            (item.leave.0, item.places.1) = (pop.invoked.max(item.enter.0), pop.place);
+            item.leave.earliest = pop.invoked.max(item.enter.earliest);
+            item.places.leave = pop.place;
         }
         let culprits = match arrange(guessed.clone(), empties) {
             Ok(order) => return Some(order),
@@ -111,8 +113,8 @@ fn guess(items: &[Item], empties: &[Span], lost: &[Span]) -> Option<Vec<u32>> {
         let mut moved = false;
         for (deadline, index) in &mut unpopped {
             let item = &items[*index];
-            if culprits.contains(&item.value) && *deadline > item.enter.1 {
-                (*deadline, moved) = (item.enter.1, true);
+            if culprits.contains(&item.value) && *deadline > item.enter.latest {
+                (*deadline, moved) = (item.enter.latest, true);
             }
         }
         if !moved {
@@ -126,16 +128,16 @@ fn guess(items: &[Item], empties: &[Span], lost: &[Span]) -> Option<Vec<u32>> {
 /// end of a pop that found nothing, or that took a value from below it.
 fn deadlines(items: &[Item], empties: &[Span]) -> Vec<(u32, usize)> {
     let (mut unpopped, mut popped): (Vec<usize>, Vec<usize>) =
-        (0..items.len()).partition(|&index| items[index].leave.0 == FAR);
-    unpopped.sort_by_key(|&index| items[index].enter.0);
-    popped.sort_by_key(|&index| items[index].enter.1);
+        (0..items.len()).partition(|&index| items[index].leave.earliest == FAR);
+    unpopped.sort_by_key(|&index| items[index].enter.earliest);
+    popped.sort_by_key(|&index| items[index].enter.latest);
     let mut popped = popped.into_iter().map(|index| &items[index]).peekable();
     let mut below: BTreeSet<(u32, u32)> =
         empties.iter().map(|empty| (empty.invoked, empty.completed)).collect();
     let deadline = |index: usize| {
-        let (invoked, pushed) = items[index].enter;
-        while let Some(lower) = popped.next_if(|lower| lower.enter.1 < invoked) {
-            below.insert(lower.leave);
+        let Window { earliest: invoked, latest: pushed } = items[index].enter;
+        while let Some(lower) = popped.next_if(|lower| lower.enter.latest < invoked) {
+            below.insert((lower.leave.earliest, lower.leave.latest));
         }
         let mut deadline = OPEN;
         for &(begins, ends) in below.range((pushed, 0)..) {
@@ -200,15 +202,15 @@ enum Task {
 impl<'a> Layers<'a> {
     fn new(items: &'a [Item]) -> Self {
         let mut ends: Vec<u64> =
-            (0..).zip(items).map(|(nth, item)| pack(item.leave.0, nth)).collect();
+            (0..).zip(items).map(|(nth, item)| pack(item.leave.earliest, nth)).collect();
         ends.sort_unstable();
         let mut places = vec![(0, 0); items.len()];
         let (mut row, mut depths) = (Vec::new(), Vec::new());
         let mut begun = 0;
         for (ended, end) in ends.into_iter().enumerate() {
-            while begun < items.len() && items[begun].enter.1 < (end >> 32) as u32 {
+            while begun < items.len() && items[begun].enter.latest < (end >> 32) as u32 {
                 places[begun].0 = row.len() as u32;
-                row.push((items[begun].enter.1, begun as u32 + 1));
+                row.push((items[begun].enter.latest, begun as u32 + 1));
                 begun += 1;
                 depths.push((begun - ended) as u32);
             }
@@ -216,7 +218,7 @@ impl<'a> Layers<'a> {
             row.push(((end >> 32) as u32, begun as u32));
             depths.push((begun - ended - 1) as u32);
         }
-        let reach = Reach::new(items.iter().map(|item| (item.enter.0, item.leave.1)));
+        let reach = Reach::new(items.iter().map(|item| (item.enter.earliest, item.leave.latest)));
         let alive = Alive::new(items.len());
         Self { items, places, row, depths: Depths::new(&depths), reach, alive }
     }
@@ -230,7 +232,7 @@ impl<'a> Layers<'a> {
                 Task::Runs(from, to) => (from, to),
                 Task::Pop(nth, at) => {
                     if at < FAR {
-                        let place = self.items[nth].places.1;
+                        let place = self.items[nth].places.leave;
                         steps.push(Step { at, is_push: false, place });
                     }
                     continue;
@@ -240,7 +242,7 @@ impl<'a> Layers<'a> {
             if first >= to {
                 continue;
             }
-            let begin = self.items[first].enter.1;
+            let begin = self.items[first].enter.latest;
             let last = self.depths.first_zero(self.places[first].0 as usize);
             let (end, until) = (self.row[last].0, self.row[last].1 as usize);
             let Some(lowest) = self.reach.find(first, until, begin, end) else {
@@ -248,7 +250,11 @@ impl<'a> Layers<'a> {
                 let run = run.map(|nth| self.items[nth]);
                 return Err(items::cover(run, begin, end));
             };
-            steps.push(Step { at: begin - 1, is_push: true, place: self.items[lowest].places.0 });
+            steps.push(Step {
+                at: begin - 1,
+                is_push: true,
+                place: self.items[lowest].places.enter,
+            });
             self.take(lowest);
             tasks.extend([Task::Runs(until, to), Task::Pop(lowest, end), Task::Runs(first, until)]);
         }
@@ -265,7 +271,7 @@ impl<'a> Layers<'a> {
 
 /// Builds the conflict for a run in which no value can be below the others.
 fn no_bottom(run: &[Item], name: impl Fn(u32) -> String) -> Decision {
-    let places = run.iter().flat_map(|item| [item.places.0, item.places.1]);
+    let places = run.iter().flat_map(|item| [item.places.enter, item.places.leave]);
     let names: Vec<String> = run.iter().map(|item| name(item.value)).collect();
     let reason = match names.as_slice() {
         [one, other] => {
