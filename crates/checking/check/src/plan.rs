@@ -9,6 +9,7 @@ use checkers::{SearchLimit, Verdict};
 use history::recorded::{Assumptions, Format, Misread};
 use history::value::Scalar;
 use std::borrow::Cow;
+use std::mem::discriminant;
 
 /// A description of the check, for the report.
 pub(crate) struct Checked {
@@ -60,95 +61,204 @@ pub(crate) fn judge(
     pass: &Pass,
 ) -> Result<Result<Judged, Misread>, Refused> {
     let format = arguments.format.map_or_else(|| detect_format(&file, &text), Ok)?;
-    let (flag, judge) = against(arguments, Some(format)).map_err(|refused| {
-        let named = arguments.is_named() || arguments.isolation.is_some();
-        if named { refused } else { unnamed(format, &text).unwrap_or(refused) }
-    })?;
+    let plan = Plan::new(arguments, format, &text, threads)?;
+
+    let assumptions = Assumptions::default();
+    for note in assumed {
+        assumptions.note(note);
+    }
+    let mut finding = match plan.run(text, &assumptions, pass) {
+        Ok(finding) => finding,
+        Err(misread) => return Ok(Err(misread)),
+    };
+
+    add_remedy(&mut finding);
+    plan.note_caveats(&finding, pass, &assumptions);
+    Ok(Ok((plan.into_checked(file, assumptions.take()), finding)))
+}
+
+/// A flag that selects what to check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Flag {
+    Model,
+    Txn,
+    Checker,
+}
+
+impl Flag {
+    /// Returns the flag as it is typed on the command line.
+    fn spelling(self) -> &'static str {
+        match self {
+            Self::Model => "--model",
+            Self::Txn => "--txn",
+            Self::Checker => "--checker",
+        }
+    }
+}
+
+/// A model or checker, and the flag that selects it.
+struct Selection {
+    flag: Flag,
+    judge: &'static Judge,
+}
+
+/// A check whose flags are valid for its history.
+struct Plan<'a> {
+    arguments: &'a Against,
+    format: Format,
+    flag: Flag,
+    judge: &'static Judge,
+    setup: Setup,
+    /// What `--checker bank` requires.
+    bank: Bank,
+    /// What `--txn` requires.
+    criterion: Criterion,
+    /// The flags that have no effect.
+    ignored: Vec<&'static str>,
+}
+
+impl<'a> Plan<'a> {
+    /// Validates the flags, and configures the check of `text` from them.
+    fn new(
+        arguments: &'a Against,
+        format: Format,
+        text: &str,
+        threads: usize,
+    ) -> Result<Self, Refused> {
+        let Selection { flag, judge } = against(arguments, Some(format)).map_err(|refused| {
+            let named = arguments.is_named() || arguments.isolation.is_some();
+            if named { refused } else { unnamed(format, text).unwrap_or(refused) }
+        })?;
+        let bank = bank_of(arguments, judge)?;
+
+        let mut setup = setup_of(arguments, format);
+        setup.options.threads = threads;
+        let criterion = criterion(arguments, &setup, format)?;
+
+        let mut ignored = Vec::new();
+        if let Some(value) = &arguments.initial {
+            if let Some(initial) = initial(judge, value, format, text)? {
+                setup.dialect.initial = initial;
+                setup.dialect.has_chosen_initial = true;
+            } else {
+                ignored.push("--initial");
+            }
+        }
+        if arguments.steps.is_some() && flag == Flag::Checker {
+            ignored.push("--steps");
+        }
+
+        setup.labels = Labels::of(text);
+        Ok(Self { arguments, format, flag, judge, setup, bank, criterion, ignored })
+    }
+
+    /// Checks the history. If its times contradict the order of its entries, checks both orders.
+    fn run(
+        &self,
+        text: Cow<'_, str>,
+        assumptions: &Assumptions,
+        pass: &Pass,
+    ) -> Result<Finding, Misread> {
+        let source = Source::text(self.format, text, assumptions, self.arguments.order, pass);
+        let finding = self.run_once(source)?;
+
+        let Some((order, text)) = pass.other_order.take() else { return Ok(finding) };
+        let unreported = Assumptions::default();
+        let source = Source::text(self.format, text.into(), &unreported, Some(order), pass);
+        match self.run_once(source) {
+            Ok(other) => Ok(across_orders(finding, &other.verdict, order)),
+            // If the history cannot be read in the other order, the first one stands.
+            Err(_) => Ok(finding),
+        }
+    }
+
+    /// Checks the history in the order in which `source` reads it.
+    fn run_once(&self, source: Source<'_>) -> Result<Finding, Misread> {
+        if self.flag == Flag::Txn {
+            self.judge.isolation(self.criterion, &self.setup, source)
+        } else if self.judge.name == "bank" {
+            recorded::check_bank(&self.setup, source, &self.bank, &self.arguments.accounts)
+        } else {
+            self.judge.run(&self.setup, source)
+        }
+    }
+
+    /// Notes where the check has done less than its flags suggest.
+    fn note_caveats(&self, finding: &Finding, pass: &Pass, assumptions: &Assumptions) {
+        if self.arguments.order == Some(EventOrder::Time) && !pass.timed.get() {
+            assumptions.note("in the order of the entries, because they have no times");
+        }
+        if self.flag == Flag::Model && finding.verdict.holds() && finding.constrained == 0 {
+            assumptions
+                .note("updates alone are linearizable, as in Knossos: no result was checked");
+        }
+    }
+
+    /// Describes the check for the report.
+    fn into_checked(self, file: String, assumptions: Vec<String>) -> Checked {
+        let mut against = format!("{} {}", self.flag.spelling(), self.judge.name);
+        if self.flag == Flag::Txn {
+            against += &format!(" --isolation {}", self.criterion);
+        }
+
+        Checked {
+            file,
+            labels: self.setup.labels,
+            format: self.format,
+            sniffed: self.arguments.format.is_none(),
+            against,
+            settings: self.arguments.settings(),
+            assumptions,
+            ignored: self.ignored,
+        }
+    }
+}
+
+/// If a limit has left the verdict unknown, adds the flag that raises it to the reason.
+fn add_remedy(finding: &mut Finding) {
+    if let Verdict::Unknown(reason) = &mut finding.verdict
+        && let Some(limit) = finding.limit
+    {
+        reason.push_str(match limit {
+            SearchLimit::Steps => "; --steps N raises the limit",
+            SearchLimit::Memory => "; --memory MIB raises the limit to half of MIB",
+        });
+    }
+}
+
+/// Makes the verdict unknown if its kind differs from that of `other`, the verdict in the other
+/// `order`. Two violations agree even if their anomalies differ: the history is invalid either way.
+fn across_orders(finding: Finding, other: &Verdict, order: EventOrder) -> Finding {
+    if discriminant(&finding.verdict) == discriminant(other) {
+        return finding;
+    }
+
+    let describe_in = |wanted: EventOrder| {
+        let verdict = if wanted == order { other } else { &finding.verdict };
+        match verdict {
+            Verdict::Holds => "valid",
+            Verdict::Unknown(_) => "undecided",
+            Verdict::Violated(_) => "invalid",
+        }
+    };
+    let by_entries = describe_in(EventOrder::Entries);
+    let by_time = describe_in(EventOrder::Time);
+    let verdict = Verdict::Unknown(format!(
+        "the history is {by_entries} in the order of its entries and {by_time} in the order of \
+         :time, and has no :index; choose with --order entries or --order time"
+    ));
+    Finding { verdict, evidence: None, limit: None, vacuous: false, ..finding }
+}
+
+/// Returns the bank that the flags describe. Refuses those flags if `judge` is another checker.
+fn bank_of(arguments: &Against, judge: &Judge) -> Result<Bank, Refused> {
     let bank = Bank { total: arguments.total, floor: (!arguments.negative_balances).then_some(0) };
     if judge.name != "bank" && (bank != Bank::default() || !arguments.accounts.is_empty()) {
         return Err(Refused::usage(
             "--total, --accounts and --negative-balances need --checker bank",
         ));
     }
-    let mut setup = setup_of(arguments, format);
-    setup.options.threads = threads;
-    let criterion = criterion(arguments, &setup, format)?;
-    let mut ignored = Vec::new();
-    match arguments.initial.as_ref().map(|value| initial(judge, value, format, &text)) {
-        Some(Some(initial)) => {
-            setup.dialect.initial = initial?;
-            setup.dialect.has_chosen_initial = true;
-        }
-        Some(None) => ignored.push("--initial"),
-        None => {}
-    }
-    ignored.extend(arguments.steps.filter(|_| flag == "--checker").map(|_| "--steps"));
-    let assumptions = Assumptions::default();
-    assumed.into_iter().for_each(|note| assumptions.note(note));
-    setup.labels = Labels::of(&text);
-    let run = |text: Cow<'_, str>, notes: &Assumptions, order| {
-        let source = Source::text(format, text, notes, order, pass);
-        match (flag, judge.name) {
-            ("--txn", _) => judge.isolation(criterion, &setup, source),
-            (_, "bank") => recorded::check_bank(&setup, source, &bank, &arguments.accounts),
-            _ => judge.run(&setup, source),
-        }
-    };
-    let mut finding = match run(text, &assumptions, arguments.order) {
-        Ok(finding) => finding,
-        Err(misread) => return Ok(Err(misread)),
-    };
-    // If the history is invalid in the other order, the first one stands.
-    if let Some((order, text)) = pass.other_order.take()
-        && let Ok(other) = run(text.into(), &Assumptions::default(), Some(order))
-    {
-        finding = across_orders(finding, &other.verdict, order);
-    }
-    if arguments.order == Some(EventOrder::Time) && !pass.timed.get() {
-        assumptions.note("in the order of the entries, because they have no times");
-    }
-    let level = if flag == "--txn" { format!(" --isolation {criterion}") } else { String::new() };
-    if let (Verdict::Unknown(reason), Some(limit)) = (&mut finding.verdict, finding.limit) {
-        reason.push_str(match limit {
-            SearchLimit::Steps => "; --steps N raises the limit",
-            SearchLimit::Memory => "; --memory MIB raises the limit to half of MIB",
-        });
-    }
-    if flag == "--model" && finding.verdict.holds() && finding.constrained == 0 {
-        assumptions.note("updates alone are linearizable, as in Knossos: no result was checked");
-    }
-    let checked = Checked {
-        file,
-        labels: setup.labels,
-        format,
-        sniffed: arguments.format.is_none(),
-        against: format!("{flag} {}{level}", judge.name),
-        settings: arguments.settings(),
-        assumptions: assumptions.take(),
-        ignored,
-    };
-    Ok(Ok((checked, finding)))
-}
-
-/// Makes the verdict unknown if it differs from `other`, the verdict in the other `order`.
-fn across_orders(finding: Finding, other: &Verdict, order: EventOrder) -> Finding {
-    let describe = |verdict: &Verdict| match verdict {
-        Verdict::Holds => "valid",
-        Verdict::Unknown(_) => "undecided",
-        Verdict::Violated(_) => "invalid",
-    };
-    let (by_entries, by_time) = match order {
-        EventOrder::Entries => (describe(other), describe(&finding.verdict)),
-        EventOrder::Time => (describe(&finding.verdict), describe(other)),
-    };
-    if by_entries == by_time {
-        return finding;
-    }
-    let verdict = Verdict::Unknown(format!(
-        "the history is {by_entries} in the order of its entries and {by_time} in the order of \
-         :time, and has no :index; choose with --order entries or --order time"
-    ));
-    Finding { verdict, evidence: None, limit: None, vacuous: false, ..finding }
+    Ok(bank)
 }
 
 /// Returns the criterion that transactions must satisfy.
@@ -172,29 +282,27 @@ fn initial(
     value: &Scalar,
     format: Format,
     text: &str,
-) -> Option<Result<Scalar, Refused>> {
+) -> Result<Option<Scalar>, Refused> {
     match (judge.name, value) {
         (_, Scalar::Nil) | ("rw-register", Scalar::Int(0)) if of_transactions(format) => {
-            Some(Ok(Scalar::Nil))
+            Ok(Some(Scalar::Nil))
         }
-        _ if of_transactions(format) => None,
-        ("counter" | "fetch-and-add" | "g-counter" | "pn-counter", value) => Some(match value {
-            Scalar::Nil | Scalar::Int(_) => Ok(value.clone()),
+        _ if of_transactions(format) => Ok(None),
+        ("counter" | "fetch-and-add" | "g-counter" | "pn-counter", value) => match value {
+            Scalar::Nil | Scalar::Int(_) => Ok(Some(value.clone())),
             _ => Err(Refused::usage(format!("--initial {value}: a counter starts at an integer"))),
-        }),
-        ("cas-register" | "multi-register" | "kv" | "rw-register", value) => {
-            Some(Ok(match value {
-                // The shell strips quotes, so a bare word may have been meant as a string.
-                Scalar::Word(word)
-                    if word.starts_with(char::is_alphabetic)
-                        && (!text.contains(&format!(":{word}")) || format == Format::Json) =>
-                {
-                    Scalar::Text(word.clone())
-                }
-                value => value.clone(),
-            }))
-        }
-        _ => None,
+        },
+        ("cas-register" | "multi-register" | "kv" | "rw-register", value) => match value {
+            // The shell strips quotes, so a bare word may have been meant as a string.
+            Scalar::Word(word)
+                if word.starts_with(char::is_alphabetic)
+                    && (!text.contains(&format!(":{word}")) || format == Format::Json) =>
+            {
+                Ok(Some(Scalar::Text(word.clone())))
+            }
+            _ => Ok(Some(value.clone())),
+        },
+        _ => Ok(None),
     }
 }
 
@@ -230,12 +338,8 @@ fn of_transactions(format: Format) -> bool {
     matches!(format, Format::Sessions | Format::Plume)
 }
 
-/// Returns the model or checker that the arguments select, with its flag: `--model`, `--txn` or
-/// `--checker`.
-fn against(
-    arguments: &Against,
-    format: Option<Format>,
-) -> Result<(&'static str, &'static Judge), Refused> {
+/// Returns the model or checker that the arguments select.
+fn against(arguments: &Against, format: Option<Format>) -> Result<Selection, Refused> {
     let Against { model, txn, checker, isolation, .. } = arguments;
     let implied = format.filter(|format| of_transactions(*format));
     let txn = txn.or_else(|| {
@@ -244,10 +348,13 @@ fn against(
     if isolation.is_some() && txn.is_none() {
         return Err(Refused::usage("--isolation applies to transactions: add --txn"));
     }
-    let flags = [("--model", *model), ("--txn", txn), ("--checker", *checker)];
-    let named = flags.into_iter().find_map(|(flag, judge)| Some((flag, judge?)));
-    named
-        .ok_or_else(|| Refused::usage("say what to check: --model, --txn or --checker, see --help"))
+
+    for (flag, judge) in [(Flag::Model, *model), (Flag::Txn, txn), (Flag::Checker, *checker)] {
+        if let Some(judge) = judge {
+            return Ok(Selection { flag, judge });
+        }
+    }
+    Err(Refused::usage("say what to check: --model, --txn or --checker, see --help"))
 }
 
 fn setup_of(arguments: &Against, format: Format) -> Setup {
