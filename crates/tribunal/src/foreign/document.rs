@@ -2,7 +2,7 @@
 
 use super::no_wall_clocks;
 use checkers::{Anomaly, Verdict};
-use explorer::serde::{self, Deserialize, Serialize};
+use explorer::serde::{self, Deserialize, Deserializer, Serialize, Serializer};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use node::{Cx, Data, Node, NodeId, RequestId};
 use proptest::prelude::Strategy;
@@ -107,20 +107,70 @@ pub enum Msg<Update> {
 }
 
 /// A log record: an update, with its author and number. A local one also has its request and edit.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(crate = "serde", bound = "Update: Data, Edit: Data")]
-pub struct Known<Update, Edit>(NodeId, u32, Update, Option<(RequestId, Edit)>);
+#[derive(Clone, PartialEq, Eq)]
+pub struct Known<Update, Edit>(Applied<Update, Edit>);
+
+/// An update that a replica has applied.
+#[derive(Clone, PartialEq, Eq)]
+struct Applied<Update, Edit> {
+    author: NodeId,
+    /// Its position among its author's edits, from 0.
+    number: u32,
+    update: Update,
+    /// What a restart replays instead of `update`, if this replica is the author.
+    local: Option<LocalEdit<Edit>>,
+}
+
+/// An edit that a client has requested from this replica.
+#[derive(Clone, PartialEq, Eq)]
+struct LocalEdit<Edit> {
+    request: RequestId,
+    edit: Edit,
+}
+
+mod stored {
+    use explorer::serde::{self, Deserialize, Serialize};
+    use node::{NodeId, RequestId};
+
+    /// The serialized form of a record: its author, number, update, and local request and edit.
+    #[derive(Serialize, Deserialize)]
+    #[serde(crate = "serde")]
+    pub(super) struct Known<Update, Edit>(
+        pub NodeId,
+        pub u32,
+        pub Update,
+        pub Option<(RequestId, Edit)>,
+    );
+}
+
+impl<Update: Data, Edit: Data> Serialize for Known<Update, Edit> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self(Applied { author, number, update, local }) = self;
+        let local = local.as_ref().map(|local| (local.request, &local.edit));
+        stored::Known(*author, *number, update, local).serialize(serializer)
+    }
+}
+
+impl<'de, Update: Data, Edit: Data> Deserialize<'de> for Known<Update, Edit> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let stored::Known(author, number, update, local) = Deserialize::deserialize(deserializer)?;
+        let local = local.map(|(request, edit)| LocalEdit { request, edit });
+        Ok(Self(Applied { author, number, update, local }))
+    }
+}
 
 // Digests and traces already have the request and the edit.
 impl<Update: Hash, Edit> Hash for Known<Update, Edit> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.0, self.1, &self.2).hash(hasher);
+        let Self(Applied { author, number, update, .. }) = self;
+        (author, number, update).hash(hasher);
     }
 }
 
 impl<Update: Debug, Edit> Debug for Known<Update, Edit> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Known").field(&self.0).field(&self.1).field(&self.2).finish()
+        let Self(Applied { author, number, update, .. }) = self;
+        f.debug_tuple("Known").field(author).field(number).field(update).finish()
     }
 }
 
@@ -136,7 +186,16 @@ pub struct Replica<D: Document> {
     /// The unacknowledged edits, by receiver and number.
     open: BTreeMap<(NodeId, u32), Msg<D::Update>>,
     /// Updates whose causal dependencies have not arrived.
-    early: Vec<(NodeId, u32, D::Update, Vec<u32>)>,
+    early: Vec<EarlyUpdate<D::Update>>,
+}
+
+/// An update that waits for those that its author had seen.
+struct EarlyUpdate<Update> {
+    author: NodeId,
+    number: u32,
+    update: Update,
+    /// For each replica, how many of its edits must be applied first.
+    after: Vec<u32>,
 }
 
 /// The retransmission interval.
@@ -148,34 +207,57 @@ impl<D: Document> Replica<D> {
         self.known.iter().filter(|(from, _)| *from == author).count() as u32
     }
 
-    /// Applies a local edit and queues it for the other replicas. Returns its number and update.
-    fn own(&mut self, request: RequestId, edit: D::Edit) -> (u32, D::Update) {
-        let (nth, update) = (self.count(self.me), self.document.edit(edit));
+    /// Returns whether at least `counts[n]` edits of each replica `n` are applied.
+    fn has_applied(&self, counts: &[u32]) -> bool {
+        (0..).zip(counts).all(|(id, count)| self.count(NodeId(id)) >= *count)
+    }
+
+    /// Applies a local edit and queues it for the other replicas. Returns what to log.
+    fn apply_local(&mut self, local: LocalEdit<D::Edit>) -> Applied<D::Update, D::Edit> {
+        let number = self.count(self.me);
+        let update = self.document.edit(local.edit.clone());
+
         let all = (0..self.replicas).map(NodeId);
         let message = match D::DELIVERY {
-            Delivery::Any | Delivery::Once => Msg::Edit(nth, update.clone()),
+            Delivery::Any | Delivery::Once => Msg::Edit(number, update.clone()),
             Delivery::Causal => {
-                Msg::EditAfter(nth, update.clone(), all.clone().map(|id| self.count(id)).collect())
+                let after = all.clone().map(|id| self.count(id)).collect();
+                Msg::EditAfter(number, update.clone(), after)
             }
         };
         for peer in all.filter(|peer| *peer != self.me) {
-            self.open.insert((peer, nth), message.clone());
+            self.open.insert((peer, number), message.clone());
         }
-        self.known.insert((self.me, nth));
-        self.answered.insert(request);
-        (nth, update)
+
+        self.known.insert((self.me, number));
+        self.answered.insert(local.request);
+        Applied { author: self.me, number, update, local: Some(local) }
     }
 
-    fn take(&mut self, from: NodeId, nth: u32, update: D::Update, cx: &mut Cx<Self>) {
-        if self.known.insert((from, nth)) || D::DELIVERY == Delivery::Any {
+    /// Merges and logs another replica's update, and then acknowledges it. A duplicate is
+    /// acknowledged too, because the first acknowledgment may have been lost.
+    fn deliver(&mut self, author: NodeId, number: u32, update: D::Update, cx: &mut Cx<Self>) {
+        let is_new = self.known.insert((author, number));
+
+        // `Delivery::Any` claims that the document tolerates duplicates. They are merged again on
+        // purpose, so that a merge that is not idempotent makes the replicas differ.
+        if is_new || D::DELIVERY == Delivery::Any {
             self.document.merge(&update);
-            cx.force(Known(from, nth, update, None));
+            cx.force(Known(Applied { author, number, update, local: None }));
         }
-        cx.send(from, Msg::Got(nth));
+        cx.send(author, Msg::Got(number));
     }
 
-    fn has(&self, counts: &[u32]) -> bool {
-        (0..).zip(counts).all(|(id, count)| self.count(NodeId(id)) >= *count)
+    /// Adds an update to those that wait, and delivers all whose dependencies are applied.
+    fn deliver_causally(&mut self, arrived: EarlyUpdate<D::Update>, cx: &mut Cx<Self>) {
+        // A retransmission replaces the copy that still waits.
+        self.early.retain(|early| early.author != arrived.author || early.number != arrived.number);
+        self.early.push(arrived);
+
+        while let Some(index) = self.early.iter().position(|early| self.has_applied(&early.after)) {
+            let ready = self.early.remove(index);
+            self.deliver(ready.author, ready.number, ready.update, cx);
+        }
     }
 }
 
@@ -200,12 +282,12 @@ impl<D: Document> Node for Replica<D> {
     }
 
     fn on_start(&mut self, log: &[Self::Record], cx: &mut Cx<Self>) {
-        for Known(from, nth, update, own) in log {
-            if let Some((request, edit)) = own {
-                self.own(*request, edit.clone());
+        for Known(applied) in log {
+            if let Some(local) = &applied.local {
+                self.apply_local(local.clone());
             } else {
-                self.document.merge(update);
-                self.known.insert((*from, *nth));
+                self.document.merge(&applied.update);
+                self.known.insert((applied.author, applied.number));
             }
         }
         cx.set_background_timer(AGAIN, ());
@@ -213,9 +295,10 @@ impl<D: Document> Node for Replica<D> {
 
     fn on_request(&mut self, request: RequestId, edit: D::Edit, cx: &mut Cx<Self>) {
         if !self.answered.contains(&request) {
-            let (nth, update) = self.own(request, edit.clone());
-            cx.force(Known(self.me, nth, update, Some((request, edit))));
-            for ((peer, _), message) in self.open.iter().filter(|((_, of), _)| *of == nth) {
+            let applied = self.apply_local(LocalEdit { request, edit });
+            let number = applied.number;
+            cx.force(Known(applied));
+            for ((peer, _), message) in self.open.iter().filter(|((_, of), _)| *of == number) {
                 cx.send(*peer, message.clone());
             }
         }
@@ -224,16 +307,11 @@ impl<D: Document> Node for Replica<D> {
 
     fn on_message(&mut self, from: NodeId, msg: Msg<D::Update>, cx: &mut Cx<Self>) {
         match msg {
-            Msg::Edit(nth, update) => self.take(from, nth, update, cx),
-            Msg::EditAfter(nth, update, after) => {
-                self.early.retain(|early| (early.0, early.1) != (from, nth));
-                self.early.push((from, nth, update, after));
-                while let Some(at) = self.early.iter().position(|(.., after)| self.has(after)) {
-                    let (from, nth, update, _) = self.early.remove(at);
-                    self.take(from, nth, update, cx);
-                }
+            Msg::Edit(number, update) => self.deliver(from, number, update, cx),
+            Msg::EditAfter(number, update, after) => {
+                self.deliver_causally(EarlyUpdate { author: from, number, update, after }, cx);
             }
-            Msg::Got(nth) => drop(self.open.remove(&(from, nth))),
+            Msg::Got(number) => drop(self.open.remove(&(from, number))),
         }
     }
 
@@ -247,16 +325,23 @@ impl<D: Document> Node for Replica<D> {
 
 /// Compares the running replicas that have the same edits; `None` if no two have.
 fn compare<D: Document>(scene: &dyn ClusterView<Replica<D>>) -> Option<Verdict> {
-    let replicas = scene.ids().filter_map(|id| scene.state(id));
-    let replicas: Vec<_> = replicas.map(|one| (one, one.document.content())).collect();
+    let replicas: Vec<_> = scene.ids().filter_map(|id| scene.state(id)).collect();
+    let contents: Vec<_> = replicas.iter().map(|replica| replica.document.content()).collect();
+
     let mut verdict = None;
-    for (at, (b, second)) in replicas.iter().enumerate() {
-        let Some((a, first)) = replicas[..at].iter().rfind(|(a, _)| a.known == b.known) else {
+    for (index, replica) in replicas.iter().enumerate() {
+        // The earlier replicas with these edits agree with each other, so one stands for all.
+        let has_same_edits = |peer: &&Replica<D>| peer.known == replica.known;
+        let Some(peer_index) = replicas[..index].iter().rposition(has_same_edits) else {
             continue;
         };
-        if first != second {
-            let message = format!("{} has {first}, {} has {second}", a.me, b.me);
-            let symptom = a.document.symptom().max(b.document.symptom());
+        let peer = replicas[peer_index];
+        let peer_content = &contents[peer_index];
+        let content = &contents[index];
+
+        if peer_content != content {
+            let message = format!("{} has {peer_content}, {} has {content}", peer.me, replica.me);
+            let symptom = peer.document.symptom().max(replica.document.symptom());
             let anomaly = Anomaly::new("convergence", "replicas differ", message);
             let place = symptom.unwrap_or_default();
             return Some(Verdict::Violated(anomaly.with_place(place)));
