@@ -87,10 +87,17 @@ pub enum Event {
     Unchecked(String),
 }
 
+/// An event and its time.
+pub(crate) struct TimedEvent {
+    /// When it has happened, in nanoseconds.
+    pub(crate) at: u64,
+    pub(crate) event: Event,
+}
+
 /// Returns the evidence of a case with these events, which are in the order of their times.
-pub(crate) fn judge(events: &[(u64, Event)]) -> Evidence {
+pub(crate) fn judge(events: &[TimedEvent]) -> Evidence {
     let mut judge = Judge::default();
-    for (at, event) in events {
+    for TimedEvent { at, event } in events {
         judge.add(*at, event);
     }
     judge.finish()

@@ -30,7 +30,8 @@ fn operation(by: Role, kind: &str, succeeds: bool) -> Vec<Event> {
 
 /// Judges events whose times are their indices.
 fn judge_all(events: &[Event]) -> Evidence {
-    judge(&(0..).zip(events.iter().cloned()).collect::<Vec<_>>())
+    let timed = (0..).zip(events.iter().cloned()).map(|(at, event)| TimedEvent { at, event });
+    judge(&timed.collect::<Vec<_>>())
 }
 
 #[test]

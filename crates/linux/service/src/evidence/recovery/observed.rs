@@ -6,7 +6,7 @@
 
 use crate::evidence::Fact;
 use crate::evidence::doubts::Refusal;
-use crate::evidence::judge::{Event, Role};
+use crate::evidence::judge::{Event, Role, TimedEvent};
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -155,12 +155,12 @@ impl Asked {
     ///
     /// The command was answered if it got a reply and was not left waiting for another. A send just
     /// before its exit, such as a logout, needs no reply. A longer silence suggests a timeout.
-    pub(crate) fn of_traffic(events: &[&(u64, Event)], role: Role, now: u64) -> Option<Self> {
+    pub(crate) fn of_traffic(events: &[&TimedEvent], role: Role, now: u64) -> Option<Self> {
         let mut has_request = false;
         let mut has_reply = false;
         let mut waits_since = None;
         let mut end = now;
-        for (at, event) in events {
+        for TimedEvent { at, event } in events {
             match *event {
                 Event::Request(by) if by == role => has_request = true,
                 Event::Sent(by) if by == role => waits_since = Some(*at),

@@ -4,7 +4,7 @@
 //! order of faults, requests and replies matters. A *role* identifies a command: a client, the
 //! setup, the script or the final command.
 
-use crate::evidence::judge::{Actor, Event, Role};
+use crate::evidence::judge::{Actor, Event, Role, TimedEvent};
 use crate::evidence::recovery::Asked;
 use crate::test::Test;
 use node::NodeId;
@@ -17,14 +17,34 @@ use world::parts::STOPPING;
 pub(in crate::execution) struct Collector {
     /// Whether the body says what each result has checked.
     reports_checks: bool,
-    /// The events, each with its time.
-    events: Vec<(u64, Event)>,
-    /// The commands that have run on the body's machine, each with its start, in order.
-    own_commands: Vec<(u64, Role)>,
-    /// For each command, the time of the last reply that it read, and the node that sent it.
-    repliers: BTreeMap<Role, (u64, NodeId)>,
-    /// The start of each operation, and its kind if that is known.
-    operations: Vec<(u64, Option<String>)>,
+    /// The events in the order of their reports, which is not always that of their times.
+    events: Vec<TimedEvent>,
+    /// The commands that have run on the body's machine, in order.
+    own_commands: Vec<OwnCommand>,
+    /// The last reply that each command has read.
+    last_replies: BTreeMap<Role, LastReply>,
+    /// The operations, by number.
+    operations: Vec<Operation>,
+}
+
+/// A run of a command on the body's machine.
+struct OwnCommand {
+    start: u64,
+    role: Role,
+}
+
+/// The last reply that a command has read.
+struct LastReply {
+    read_at: u64,
+    sender: NodeId,
+}
+
+/// An operation that has begun.
+#[derive(Clone)]
+struct Operation {
+    start: u64,
+    /// Its kind, if that is known.
+    kind: Option<String>,
 }
 
 impl Collector {
@@ -33,34 +53,34 @@ impl Collector {
     }
 
     pub(in crate::execution) fn report(&mut self, at: u64, event: Event) {
-        self.events.push((at, event));
+        self.events.push(TimedEvent { at, event });
     }
 
     /// Attributes what the body's machine does from now on to a command.
     pub(in crate::execution) fn begin_command(&mut self, command: Role) {
-        self.own_commands.push((kernel::now(), command));
+        self.own_commands.push(OwnCommand { start: kernel::now(), role: command });
     }
 
     /// Returns the latest command that had begun on the body's machine by a time.
     pub(in crate::execution) fn command_at(&self, at: u64) -> Option<Role> {
-        self.own_commands.iter().rfind(|(start, _)| *start <= at).map(|(_, command)| *command)
+        self.own_commands.iter().rfind(|own| own.start <= at).map(|own| own.role)
     }
 
     /// Returns when a command has first begun on the body's machine.
     pub(in crate::execution) fn first_start(&self, command: Role) -> Option<u64> {
-        self.own_commands.iter().find(|(_, own)| *own == command).map(|(start, _)| *start)
+        self.own_commands.iter().find(|own| own.role == command).map(|own| own.start)
     }
 
     /// Records that a command reads, at the time `at`, what a node has sent at the time `sent`.
     pub(in crate::execution) fn note_reply(&mut self, to: Role, from: NodeId, sent: u64, at: u64) {
-        self.repliers.insert(to, (at, from));
+        self.last_replies.insert(to, LastReply { read_at: at, sender: from });
         self.report(at, Event::Reply { to, sent });
     }
 
     /// Returns the sender of the last reply that a command read, unless that was before `since`.
     pub(in crate::execution) fn replier(&self, command: Role, since: u64) -> Option<NodeId> {
-        let (at, node) = *self.repliers.get(&command)?;
-        (at >= since).then_some(node)
+        let reply = self.last_replies.get(&command)?;
+        (reply.read_at >= since).then_some(reply.sender)
     }
 
     /// Records a response to a Rust test. The harness cannot see what the body does with a
@@ -83,12 +103,12 @@ impl Collector {
         if kind.is_some() {
             self.report(now, Event::Attempt { by: Role::Client(0), kind: kind.clone() });
         }
-        self.operations.push((now, kind));
+        self.operations.push(Operation { start: now, kind });
     }
 
     /// Records that the operation with this number has succeeded.
     pub(in crate::execution) fn succeed(&mut self, number: u32) {
-        let (start, kind) = self.operations[number as usize].clone();
+        let Operation { start, kind } = self.operations[number as usize].clone();
         if let Some(kind) = kind {
             self.report(kernel::now(), Event::Success { by: Role::Client(0), kind });
         }
@@ -97,13 +117,19 @@ impl Collector {
 
     /// Returns all that a command has sent since this time, as one operation.
     pub(in crate::execution) fn traffic(&self, command: Role, since: u64) -> Option<Asked> {
-        let events: Vec<_> = self.events.iter().filter(|(at, _)| *at >= since).collect();
+        let events: Vec<_> = self.events.iter().filter(|timed| timed.at >= since).collect();
         Asked::of_traffic(&events, command, kernel::now())
     }
 
     /// Returns whether a command has used the network or seen a machine's file since this time.
+    ///
+    /// The search goes back only to the latest report of an event before `since`. Most events are
+    /// reported in order of time, but a stalled sync is reported at its end with the time of its
+    /// start, and a history's operations when it is judged. Such a late report of a time before
+    /// `since` hides the contacts that were reported before it.
     pub(in crate::execution) fn has_contact(&self, command: Role, since: u64) -> bool {
-        self.events.iter().rev().take_while(|(at, _)| *at >= since).any(|(_, event)| match *event {
+        let mut recent = self.events.iter().rev().take_while(|timed| timed.at >= since);
+        recent.any(|timed| match timed.event {
             Event::Reply { to: by, .. }
             | Event::Request(by)
             | Event::FileSeen { by, writer: Actor::Machine(_), .. } => by == command,
@@ -118,12 +144,12 @@ impl Collector {
         &mut self,
         effects: Faults,
         is_alone: bool,
-    ) -> Vec<(u64, Event)> {
-        let last_call = self.operations.last().map_or(0, |(start, _)| *start);
+    ) -> Vec<TimedEvent> {
+        let last_call = self.operations.last().map_or(0, |operation| operation.start);
         let mut events = std::mem::take(&mut self.events);
         let mut untimed = effects;
 
-        events.retain(|(at, event)| match *event {
+        events.retain(|timed| match timed.event {
             Event::Fault { kind, is_scripted: false, .. } => {
                 untimed = untimed.without(Faults::NONE.with(kind));
                 effects.has(kind)
@@ -131,7 +157,7 @@ impl Collector {
             // A Rust test can check a scripted fault in other ways, such as by a call that must
             // fail. So keep only those that stop a process and are followed by a call.
             Event::Fault { kind, .. } => {
-                self.reports_checks || STOPPING.has(kind) && *at <= last_call
+                self.reports_checks || STOPPING.has(kind) && timed.at <= last_call
             }
             _ => true,
         });
@@ -140,10 +166,11 @@ impl Collector {
         // Skip them if the test has no other machine: they hit the test itself, whose result checks
         // them.
         if !is_alone {
-            let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
-            events.splice(0..0, untimed.iter().map(fault));
+            let fault = |kind| Event::Fault { kind, groups: Vec::new(), is_scripted: false };
+            events
+                .splice(0..0, untimed.iter().map(|kind| TimedEvent { at: 0, event: fault(kind) }));
         }
-        events.sort_by_key(|(at, _)| *at);
+        events.sort_by_key(|timed| timed.at);
         events
     }
 }
