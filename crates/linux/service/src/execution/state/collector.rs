@@ -122,13 +122,8 @@ impl Collector {
     }
 
     /// Returns whether a command has used the network or seen a machine's file since this time.
-    ///
-    /// The search goes back only to the latest report of an event before `since`. Most events are
-    /// reported in order of time, but a stalled sync is reported at its end with the time of its
-    /// start, and a history's operations when it is judged. Such a late report of a time before
-    /// `since` hides the contacts that were reported before it.
     pub(in crate::execution) fn has_contact(&self, command: Role, since: u64) -> bool {
-        let mut recent = self.events.iter().rev().take_while(|timed| timed.at >= since);
+        let mut recent = self.events.iter().rev().filter(|timed| timed.at >= since);
         recent.any(|timed| match timed.event {
             Event::Reply { to: by, .. }
             | Event::Request(by)
@@ -173,4 +168,15 @@ impl Collector {
         events.sort_by_key(|timed| timed.at);
         events
     }
+}
+
+#[test]
+fn a_late_report_hides_no_contact() {
+    let mut collector = Collector::default();
+    collector.report(20, Event::Request(Role::Script));
+    // A stalled sync is reported when it ends, with the time at which it began.
+    collector.report(5, Event::Request(Role::Script));
+
+    assert!(collector.has_contact(Role::Script, 10));
+    assert!(!collector.has_contact(Role::Script, 30));
 }
