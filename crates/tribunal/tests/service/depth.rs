@@ -84,8 +84,8 @@ const POP: u8 = 0;
 enum StackBug {
     /// A pop goes on after a failed sync, and the next push leaves a hole.
     IgnoresFailedPop,
-    /// A start removes the file before it renames the new one.
-    RemovesBeforeRename,
+    /// A start replaces the file although the new one has not been synced.
+    IgnoresFailedRewrite,
 }
 
 /// Serves a stack of bytes in a file, where a zero ends the stack. After an error it stops, so that
@@ -121,9 +121,9 @@ fn rewrite(path: &Path, bytes: &[u8], bug: Option<StackBug>) -> io::Result<File>
     let temporary = path.with_extension("new");
     let file = File::create(&temporary)?;
     file.write_all_at(bytes, 0)?;
-    file.sync_all()?;
-    if bug == Some(StackBug::RemovesBeforeRename) && path.exists() {
-        fs::remove_file(path)?;
+    match file.sync_all() {
+        Err(_) if bug == Some(StackBug::IgnoresFailedRewrite) => {}
+        synced => synced?,
     }
     fs::rename(temporary, path)?;
     File::open(path.parent().expect("a folder"))?.sync_all()?;
@@ -153,17 +153,17 @@ reports!(the_sweep_fails_one_particular_sync, {faults: "", seeds: 200, calls: No
     async |trial| keeps_its_stack(trial, Some(StackBug::IgnoresFailedPop)).await,
     ["not linearizable", "seed 0x517e"]);
 
-reports!(the_sweep_crashes_a_recovery, {faults: "restart", seeds: 200, calls: None}, {},
-    async |trial| keeps_its_stack(trial, Some(StackBug::RemovesBeforeRename)).await,
+reports!(the_sweep_fails_a_sync_of_a_recovery, {faults: "", seeds: 400, calls: None}, {},
+    async |trial| keeps_its_stack(trial, Some(StackBug::IgnoresFailedRewrite)).await,
     ["not linearizable", "seed 0x517e"]);
 
 reports!(the_sweep_hits_every_site_of_correct_code, {faults: "", seeds: 160, calls: None}, {},
     async |trial| keeps_its_stack(trial, None).await,
-    ["HOLDS", "a fault at 6 of 6 call sites"]);
+    ["HOLDS", "a fault at 11 of 11 call sites"]);
 
 reports!(a_short_search_lists_the_sites_that_it_missed, {faults: "", seeds: 10, calls: None}, {},
     async |trial| keeps_its_stack(trial, None).await,
-    ["a fault at 2 of 6 call sites", "not exercised   a fault at stack: ", ", in P"]);
+    ["a fault at 2 of 11 call sites", "not exercised   a fault at stack: ", ", at a restart"]);
 
 /// The round trips with a witness in which a node takes over from a peer.
 const TAKEOVER_ROUNDS: u32 = 3;

@@ -74,7 +74,7 @@ impl Deviation {
         let mut all = vec![Self::DiskError; DISK_ERROR_WEIGHT];
         all.extend([Self::Break, Self::Stop, Self::Delay, Self::HangUp]);
         if let Since::Restart(_) = site.visits[0].since {
-            all = vec![Self::Stop, Self::DiskError];
+            all = vec![Self::DiskError, Self::DiskError, Self::Stop];
         }
         all.retain(|deviation| deviation.applies(service, case, site));
         all

@@ -205,7 +205,7 @@ impl Batch {
 
         let mut sites = trace(&calm).map_or_default(|run| find_sites(&calm, run));
         let mut failed_recovery = None;
-        if let Some(recovery) = Recovery::after(&calm, &sites, service) {
+        if let Some(recovery) = Recovery::after(&calm, &sites, &spare_ops, service) {
             match trace(&recovery.case) {
                 Some(run) => sites.extend(recovery.find_sites(run)),
                 None => failed_recovery = Some(recovery.case),
@@ -318,7 +318,12 @@ struct Recovery {
 
 impl Recovery {
     /// Returns `None` unless a machine that may be restarted changes its disk at one of the sites.
-    fn after(calm: &ServiceCase, sites: &[Site], service: &Service) -> Option<Self> {
+    fn after(
+        calm: &ServiceCase,
+        sites: &[Site],
+        spare_ops: &[SpareOp],
+        service: &Service,
+    ) -> Option<Self> {
         let effects = sites.iter().flat_map(|site| &site.visits).map(|visit| &visit.effect);
         let writers = effects.filter(|effect| changes_disk(effect)).map(|effect| effect.node);
         let writers = Vec::from_iter(BTreeSet::from_iter(writers));
@@ -330,6 +335,12 @@ impl Recovery {
         let mut case = calm.clone();
         case.faults.push(restart.clone());
         set_heal(&mut case, restarted_at + startup_time + RECOVERY_TIME, service);
+
+        // A test may end as soon as its last call has, so another must follow the recovery.
+        let has_room = case.calls.len() < usize::from(service.most_calls());
+        let op = spare_ops.first().filter(|_| has_room)?.op.clone();
+        let at = case.heal_at + SPACING;
+        add_call(&mut case, at, op, Some(node), &mut Rng::new(calm.seed.0));
         Some(Self { case, node, restart, restarted_at })
     }
 
