@@ -57,7 +57,7 @@ pub(super) fn lines(
 
     for (index, event) in narrated_events(record) {
         lines.narrator.advance(index, event);
-        // A rename or a removal decides which data survives, so it ranks with the writes and the syncs.
+        // Names decide which data survives, so their changes rank with writes and syncs.
         if !lines.is_verbatim && run.meanings.get(&index) == Some(&Meaning::NameChange) {
             lines.narrator.add(event, Rank::Written, format!("({})", event.text));
         } else {
