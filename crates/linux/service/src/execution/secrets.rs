@@ -212,11 +212,9 @@ impl Secrets {
     }
 
     fn of(all: &[(&str, &str)], hosts: &[String], readings: &[Reading]) -> Self {
-        // Each case builds this, and most tests have no secrets.
-        let starts = if all.is_empty() { Vec::new() } else { vec![false; 1 << START_BITS] };
         let mut secrets = Self {
             values: Vec::new(),
-            starts,
+            starts: Vec::new(),
             by_start: BTreeMap::new(),
             has_tiny_value: false,
             hosts: hosts.to_vec(),
@@ -233,6 +231,8 @@ impl Secrets {
     }
 
     fn add(&mut self, secret: Secret) {
+        // Each case builds a set, and most tests have no secrets, so only the first makes room.
+        self.starts.resize(1 << START_BITS, false);
         for piece in secret.pieces.keys() {
             match start_index(piece) {
                 Some(index) => {
