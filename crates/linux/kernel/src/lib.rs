@@ -94,7 +94,7 @@ pub use fs::lookups::Lookup;
 pub use fs::sharing::FileChange;
 pub use host::{
     DroppedFuture, Forked, Halt, Paused, ThreadDescription, Unwatched, call_site, describe_threads,
-    disable_aslr, end_stepping, exit, exited, fork_each, gaps, here, next_stop, now,
+    disable_aslr, end_stepping, exit, exited, fork_each, gaps, here, long_list, next_stop, now,
     offer_snapshot, on_busy_read, on_thread_start, simulate, simulate_with_snapshots, sleep_until,
     snapshot_stall, source_lines, start, start_process, start_with, static_uses, stepping_gap,
     take_dropped_futures, thread_dump, uninterrupted, watch_drops,
@@ -110,7 +110,6 @@ pub use os::code::Access;
 pub use os::files::{project_root, set_project_root, use_host_paths};
 pub use os::fingerprint::host_fingerprint;
 pub use os::hidden::hide_outputs;
-pub use os::lists::long_list;
 pub use os::names::plain_name;
 pub use os::statics::{CodeMarkers, Sharing, StaticUse, Usage, separate_statics};
 pub use program::{DEFAULT_PATH, Job, Program, ProgramCall, Report, TAP};

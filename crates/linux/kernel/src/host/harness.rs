@@ -7,6 +7,7 @@
 use super::simulation::{Reason, halt};
 use super::threads::{InKernel, Locked, SPAWN_ON, THREAD_HOOK, current, with_kernel};
 use crate::id::Id;
+use crate::os::lists;
 use crate::os::statics::{self, ImageId, StaticUse};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
@@ -19,6 +20,14 @@ pub fn now() -> u64 {
 /// Returns the machine of the calling thread, or `None` outside a simulation.
 pub fn here() -> Option<Id> {
     InKernel::enter().map(|inside| inside.lock().machine())
+}
+
+/// Returns an empty list that can grow with every message of a run at little cost. Its memory is
+/// outside the heap of the code under test.
+pub fn long_list<T>() -> Vec<T> {
+    // The simulated `madvise` would not pass the request for huge pages on.
+    let _inside = InKernel::enter();
+    lists::long_list()
 }
 
 /// Runs harness code on a thread of the code under test. The system calls that `action` makes take

@@ -51,7 +51,7 @@ pub(crate) use call_sites::stop_places;
 pub use call_sites::{call_site, source_lines};
 pub use entry::on_busy_read;
 pub use harness::{
-    exited, here, next_stop, now, offer_snapshot, on_thread_start, sleep_until, start,
+    exited, here, long_list, next_stop, now, offer_snapshot, on_thread_start, sleep_until, start,
     start_process, start_with, static_uses, uninterrupted,
 };
 pub use process::{disable_aslr, exit, fork_each, gaps};

@@ -13,8 +13,8 @@ const HUGE_PAGE: usize = 2 << 20;
 /// Returns an empty list for which memory is reserved, outside the heap of the code under test.
 ///
 /// Only the pages that it uses cost anything. An ordinary list is copied whenever it doubles, and
-/// each copy faults in new pages.
-pub fn long_list<T>() -> Vec<T> {
+/// each copy faults in new pages. The calling thread's system calls must be real.
+pub(crate) fn long_list<T>() -> Vec<T> {
     let mut list = Vec::new();
     if list.try_reserve_exact(RESERVED / size_of::<T>().max(1)).is_err() || size_of::<T>() == 0 {
         return list;

@@ -57,6 +57,25 @@ fn the_date_outlasts_a_change_of_clocks() {
 }
 
 #[isolated::test]
+fn a_long_list_gets_the_same_pages_inside_a_simulation() {
+    // Returns Linux's flags for the map that has the middle of a list.
+    let flags_of = |list: &Vec<u8>| {
+        let middle = list.as_ptr().addr() + list.capacity() / 2;
+        let has_middle = |line: &str| {
+            let (start, end) = line.split(' ').next()?.split_once('-')?;
+            let [start, end] = [start, end].map(|hex| usize::from_str_radix(hex, 16).ok());
+            Some((start?..end?).contains(&middle))
+        };
+        let maps = std::fs::read_to_string("/proc/self/smaps").unwrap();
+        let mut lines = maps.lines().skip_while(|line| has_middle(line) != Some(true));
+        lines.find(|line| line.starts_with("VmFlags:")).unwrap().to_owned()
+    };
+
+    let inside = kernel::simulate(Config::default(), kernel::long_list).unwrap();
+    assert_eq!(flags_of(&inside), flags_of(&kernel::long_list()));
+}
+
+#[isolated::test]
 fn too_much_memory_halts_the_simulation() {
     const LIMIT: usize = 128 << 20;
     let deadline = Some(Duration::from_secs(60));
