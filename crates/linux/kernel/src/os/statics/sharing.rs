@@ -42,8 +42,8 @@ const C_ALLOCATOR: [&str; 6] =
 /// Parts of the names of a coverage build's constructors, which open its report.
 const PROFILER: [&str; 2] = ["llvm_profile", "InstrProfiling"];
 
-/// The alignment of a static that is padded to a cache line.
-const MAX_ALIGNMENT: usize = 128;
+/// The largest alignment of a static, which is that of a page.
+const MAX_ALIGNMENT: usize = 4096;
 
 /// What the harness knows about the statics of a test.
 #[derive(Default)]
@@ -98,7 +98,8 @@ impl Sharing<'_> {
         // Otherwise each switch between processes would copy dozens of pieces of padding.
         for [before, after] in table.statics.array_windows() {
             let gap = before.addresses.end..after.addresses.start;
-            let is_padding = (1..MAX_ALIGNMENT).contains(&gap.len())
+            let alignment = gap.end.isolate_lowest_one().min(MAX_ALIGNMENT);
+            let is_padding = (1..alignment).contains(&gap.len())
                 && before.owner() == after.owner()
                 && is_shared(before)
                 && is_shared(after);

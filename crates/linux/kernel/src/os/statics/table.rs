@@ -23,7 +23,8 @@ pub(super) struct Table<'a> {
     /// The constants that have pointers and a name.
     pub(super) constants: Vec<Item<'a>>,
     pub(super) thread_locals: Vec<Item<'a>>,
-    /// The writable ranges that belong to the dynamic linker, to the C library or to a profiler.
+    /// The writable ranges that belong to the dynamic linker, to the C library or to a profiler,
+    /// and the padding before the zeroed statics.
     pub(super) foreign: Vec<Range<usize>>,
     /// The addresses of the pointers through which code reaches other functions and statics.
     pub(super) offset_table: Range<usize>,
@@ -67,6 +68,12 @@ impl<'a> Table<'a> {
         for section in elf.sections() {
             let addresses = range(section.address(), section.size());
             match section.name().ok()? {
+                ".bss" => {
+                    let loaded = elf.sections().filter(|own| own.address() > 0);
+                    let ends = loaded.map(|own| range(own.address(), own.size()).end);
+                    let before = ends.filter(|end| *end <= addresses.start).max()?;
+                    foreign.extend((before < addresses.start).then_some(before..addresses.start));
+                }
                 ".got" => offset_table = addresses,
                 name if name == ".got.plt" || name.starts_with("__llvm") => foreign.push(addresses),
                 _ => {}
