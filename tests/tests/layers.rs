@@ -80,6 +80,7 @@ fn kernel_is_layered() {
         "resources",
         "machine",
         "signal",
+        "timers",
         "trigger",
     ];
     let storage = ["disk", "watch", "file", "space", "aio", "progress", "elf"];

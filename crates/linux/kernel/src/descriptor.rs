@@ -133,8 +133,6 @@ pub(crate) struct Descriptors {
     free: BTreeSet<usize>,
     /// The files by their ids, which are not reused. A closed one is `None`.
     files: Vec<Option<OpenFile>>,
-    /// The file on which each thread is blocked. It stays open even if its descriptor is closed.
-    pub(crate) held: BTreeMap<ThreadId, FileId>,
     pub(crate) pipes: Vec<Pipe>,
     /// The index in `pipes` for each named pipe. Machines that share its inode do not share data.
     pub(crate) fifos: BTreeMap<(Id, Ino), usize>,
@@ -458,12 +456,17 @@ impl Kernel {
         }
 
         // The killed threads will never return from the calls that hold these files open.
-        for (thread, file) in std::mem::take(&mut self.descriptors.held) {
+        for thread in 0..self.scheduler.threads.len() {
             if self.scheduler.threads[thread].machine == machine {
-                self.release(file);
-            } else {
-                self.descriptors.held.insert(thread, file);
+                self.release_held_file(thread);
             }
+        }
+    }
+
+    /// Lets go of the file that a thread's blocked call has kept open, if there is one.
+    pub(crate) fn release_held_file(&mut self, thread: ThreadId) {
+        if let Some(file) = self.scheduler.threads[thread].held_file.take() {
+            self.release(file);
         }
     }
 

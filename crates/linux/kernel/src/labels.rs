@@ -43,20 +43,26 @@ impl Label {
     }
 }
 
+impl From<Label> for LazyLabel {
+    fn from(label: Label) -> Self {
+        Self::Written(Box::new(label))
+    }
+}
+
 impl Kernel {
     /// Returns the label of a send that begins with these bytes.
     pub(crate) fn label_send(&mut self, start: &[u8], to: Destination) -> LazyLabel {
         let is_datagram = false;
         match self.excerpts.keep(start, is_datagram) {
             Some(excerpt) => LazyLabel::Send(excerpt, to),
-            None => LazyLabel::Written(self.describe_send(start, to)),
+            None => self.describe_send(start, to).into(),
         }
     }
 
     /// Completes a label.
     pub(crate) fn write_label(&self, label: LazyLabel) -> Label {
         match label {
-            LazyLabel::Written(label) => label,
+            LazyLabel::Written(label) => *label,
             LazyLabel::Send(start, to) => self.describe_send(self.excerpts.bytes(start), to),
         }
     }

@@ -80,6 +80,7 @@ mod state;
 mod stepping;
 mod syscall;
 mod timerfd;
+mod timers;
 mod trigger;
 mod watch;
 

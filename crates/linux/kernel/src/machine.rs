@@ -9,7 +9,7 @@ use crate::load::Load;
 use crate::resources::Resources;
 use crate::stepping::Stepped;
 use node::{Rng, mix};
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use world::Clock;
@@ -59,7 +59,7 @@ pub(crate) struct Machine {
     /// allocator may call `getrandom`, which therefore must not allocate.
     program_draws: u64,
     /// The number of draws in this incarnation, for the link to each machine.
-    link_draws: BTreeMap<Id, u64>,
+    link_draws: FxHashMap<Id, u64>,
 }
 
 /// How much all incarnations of a machine have printed and written. See `quotas`.
@@ -182,7 +182,7 @@ impl Machine {
             resources: Resources::default(),
             usage: Usage::default(),
             program_draws: 0,
-            link_draws: BTreeMap::new(),
+            link_draws: FxHashMap::default(),
         }
     }
 

@@ -28,7 +28,8 @@ use crate::os::child::Stretch;
 use crate::os::statics::ImageId;
 use crate::program::signals::SignalStack;
 use crate::resources::{Attributes, Resources};
-use crate::state::{Event, Kernel, TimerId};
+use crate::state::{Event, Kernel};
+use crate::timers::TimerId;
 use std::collections::VecDeque;
 use std::time::Duration;
 use waiters::Waiters;
@@ -127,6 +128,8 @@ pub(crate) struct Thread {
     pub(crate) timed_out: bool,
     /// The timer for the deadline of its current wait.
     pub(crate) timer: Option<TimerId>,
+    /// The file on which its call is blocked. That stays open even if its descriptor is closed.
+    pub(crate) held_file: Option<FileId>,
     /// The value of the futex word at which it waits.
     pub(crate) futex_value: u32,
     pub(crate) wall_reads: WallReads,
@@ -183,6 +186,7 @@ impl Thread {
             cpu: 0,
             timed_out: false,
             timer: None,
+            held_file: None,
             futex_value: 0,
             allocator_reads: 0,
             wall_reads: WallReads::default(),
@@ -383,7 +387,8 @@ impl Kernel {
         let waiter = self.scheduler.waiters.on(Channel::Stop).next();
         if let Some(thread) = waiter {
             let timer = self.scheduler.threads[thread].timer;
-            self.scheduler.threads[thread].timer = timer.map(|timer| self.move_timer(timer, at));
+            self.scheduler.threads[thread].timer =
+                timer.map(|timer| self.timers.move_to(timer, at));
         }
     }
 
@@ -505,11 +510,14 @@ impl Kernel {
     }
 
     /// Adds to the CPU time of a thread and its process.
+    #[inline]
     pub(crate) fn use_cpu(&mut self, id: ThreadId, nanos: u64) {
-        let pid = self.pid_of(id);
         let thread = &mut self.scheduler.threads[id];
         thread.cpu += nanos;
         let here = thread.machine;
-        self.resources(here, pid).cpu += nanos;
+        match self.programs.find(id) {
+            Some(task) => self.resources(here, task.pid).cpu += nanos,
+            None => self.machines[here.0].resources.cpu += nanos,
+        }
     }
 }

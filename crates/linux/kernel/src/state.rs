@@ -16,6 +16,7 @@ use crate::program::Programs;
 use crate::program::signals::Info;
 use crate::scheduler::{Channel, Scheduler};
 use crate::signal::{Signals, is_ignored_by_default};
+use crate::timers::{TimerId, Timers};
 use crate::trigger::Triggers;
 use crate::watch::Watch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -108,9 +109,7 @@ pub(crate) struct Kernel {
     pub(crate) excess: Option<String>,
     /// The machine of the latest thread to run.
     pub(crate) last_caller: Id,
-    timers: BTreeMap<TimerId, Event>,
-    /// The number of timers so far, from which each takes its `order`.
-    timers_set: u64,
+    pub(crate) timers: Timers<Event>,
     /// The timers that follow a wall clock, by their `order`.
     wall_timers: BTreeMap<u64, WallTimer>,
 }
@@ -119,12 +118,10 @@ pub(crate) struct Kernel {
 struct WallTimer {
     machine: Id,
     reading: u64,
-    /// The time at which it now fires. After a change of the clock, this differs from the time in
-    /// the [`TimerId`] that its owner holds.
-    at: u64,
+    id: TimerId,
 }
 
-/// What happens when a timer fires. Large payloads are boxed, because the map moves its entries.
+/// What happens when a timer fires. Large payloads are boxed, to keep the other timers small.
 pub(crate) enum Event {
     /// A thread's wait times out.
     Timeout(ThreadId),
@@ -137,13 +134,6 @@ pub(crate) enum Event {
     InputSignal(Id, Recipient, Box<Info>),
     /// The delay of the cue with this number ends.
     Cue(usize),
-}
-
-/// A pending timer. Timers for the same time fire in the order in which they were set.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct TimerId {
-    pub(crate) at: u64,
-    order: u64,
 }
 
 impl Kernel {
@@ -167,8 +157,7 @@ impl Kernel {
             exits: VecDeque::new(),
             excess: None,
             last_caller: Id::TEST,
-            timers: BTreeMap::new(),
-            timers_set: 0,
+            timers: Timers::new(),
             wall_timers: BTreeMap::new(),
             config,
         };
@@ -280,10 +269,7 @@ impl Kernel {
 
     /// Sets a timer for the time `at`, or for now if that has passed.
     pub(crate) fn set_timer(&mut self, at: u64, event: Event) -> TimerId {
-        self.timers_set += 1;
-        let id = TimerId { at: at.max(self.now), order: self.timers_set };
-        self.timers.insert(id, event);
-        id
+        self.timers.set(at.max(self.now), event)
     }
 
     /// Sets a timer for when a machine's wall or monotonic clock will show `reading`.
@@ -296,55 +282,32 @@ impl Kernel {
     ) -> TimerId {
         let id = self.set_timer(self.machines[machine.0].when(self.now, wall, reading), event);
         if wall {
-            self.wall_timers.insert(id.order, WallTimer { machine, reading, at: id.at });
+            self.wall_timers.insert(id.order, WallTimer { machine, reading, id });
         }
         id
     }
 
     /// Reschedules the timers that follow a machine's wall clock, after that has changed.
     pub(crate) fn move_wall_timers(&mut self, machine: Id) {
-        for (&order, timer) in
-            self.wall_timers.iter_mut().filter(|(_, timer)| timer.machine == machine)
-        {
-            let event = self.timers.remove(&TimerId { at: timer.at, order });
-            timer.at = self.machines[machine.0].when_wall(self.now, timer.reading);
-            if let Some(event) = event {
-                self.timers.insert(TimerId { at: timer.at, order }, event);
-            }
+        for timer in self.wall_timers.values().filter(|timer| timer.machine == machine) {
+            let at = self.machines[machine.0].when_wall(self.now, timer.reading);
+            self.timers.move_to(timer.id, at);
         }
-    }
-
-    /// Moves a timer to another time. It keeps its order among the timers that fire at one time.
-    pub(crate) fn move_timer(&mut self, id: TimerId, at: u64) -> TimerId {
-        let moved = TimerId { at, ..id };
-        if let Some(event) = self.timers.remove(&id) {
-            self.timers.insert(moved, event);
-        }
-        moved
     }
 
     pub(crate) fn cancel_timer(&mut self, id: TimerId) {
-        let at = self.wall_timers.remove(&id.order).map_or(id.at, |timer| timer.at);
-        self.timers.remove(&TimerId { at, ..id });
-    }
-
-    /// Returns the timers that have not fired, earliest first.
-    pub(crate) fn pending_timers(&self) -> impl Iterator<Item = (TimerId, &Event)> {
-        self.timers.iter().map(|(id, event)| (*id, event))
-    }
-
-    /// Returns the time of a timer, unless it has fired or was cancelled.
-    pub(crate) fn pending_until(&self, id: TimerId) -> Option<u64> {
-        self.timers.contains_key(&id).then_some(id.at)
+        self.wall_timers.remove(&id.order);
+        self.timers.cancel(id);
     }
 
     /// Fires the timers that are due.
     pub(crate) fn fire_timers(&mut self) {
-        while let Some(timer) = self.timers.first_entry()
-            && timer.key().at <= self.now
+        while let Some(timer) = self.timers.first()
+            && timer.at <= self.now
+            && let Some(event) = self.timers.cancel(timer)
         {
-            self.wall_timers.remove(&timer.key().order);
-            match timer.remove() {
+            self.wall_timers.remove(&timer.order);
+            match event {
                 Event::Timeout(thread) => self.time_out(thread),
                 Event::Net(event) => self.on_net_event(event),
                 Event::TimerFd(file) => self.expire_timerfd(file),
@@ -362,6 +325,6 @@ impl Kernel {
 
     /// Returns the time of the next timer.
     pub(crate) fn next_timer(&self) -> Option<u64> {
-        self.timers.first_key_value().map(|(id, _)| id.at)
+        self.timers.first().map(|timer| timer.at)
     }
 }

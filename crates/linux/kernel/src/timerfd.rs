@@ -6,7 +6,8 @@ use crate::descriptor::Kind;
 use crate::errno::{Errno, fail};
 use crate::id::{FileId, Id};
 use crate::readiness::{Events, IN, when};
-use crate::state::{Event, Kernel, TimerId};
+use crate::state::{Event, Kernel};
+use crate::timers::TimerId;
 
 #[derive(Default)]
 pub(crate) struct TimerFd {

@@ -73,7 +73,8 @@ pub struct Label {
 
 /// The label of an effect, or the parts from which a send's label is formatted later.
 pub(crate) enum LazyLabel {
-    Written(Label),
+    /// This is boxed, because each logged effect has room for the largest kind.
+    Written(Box<Label>),
     Send(Excerpt, Destination),
 }
 

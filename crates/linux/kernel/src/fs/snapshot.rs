@@ -60,7 +60,14 @@ impl FileSystem {
 
 impl Kernel {
     /// Adds a crash point if the watched disk has changed. Otherwise this does not allocate.
+    #[inline]
     pub(crate) fn add_crash_point(&mut self) {
+        if self.watch.latest.is_some() {
+            self.add_latest_crash_point();
+        }
+    }
+
+    fn add_latest_crash_point(&mut self) {
         let Some((machine, (label, mark, kind))) = self.watch.machine.zip(self.watch.latest.take())
         else {
             return;

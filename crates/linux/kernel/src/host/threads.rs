@@ -172,12 +172,14 @@ impl Locked {
     }
 
     /// Lets other threads run, if this one is due for preemption before or after its call.
-    #[inline]
+    #[inline(always)]
     pub(super) fn preempt(mut self, after: bool) -> Self {
         let logged = self.kernel.log.len();
-        if !self.kernel.preempt(current(), after) {
-            return self;
-        }
+        if self.kernel.preempt(current(), after) { self.give_way(logged) } else { self }
+    }
+
+    /// Carries out a preemption, whose records start at the index `logged`.
+    fn give_way(self, logged: usize) -> Self {
         call_sites::remember(&self.kernel, logged);
         if self.kernel.log.len() > logged {
             tribunal_preempts();

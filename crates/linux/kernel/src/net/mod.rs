@@ -20,11 +20,13 @@ pub use tcp::{Abandoned, Answer, Closing, HttpLink};
 pub(crate) use unix::{UnixKey, UnixName};
 
 use crate::id::Id;
-use crate::state::{self, Kernel, TimerId};
+use crate::state::{self, Kernel};
+use crate::timers::TimerId;
 use crate::trigger::ConnectionFault;
 use inet::Ports;
 pub use link::Partition;
 use link::{BaseLatency, Captured, LinkKey, Packet, Standstill};
+use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -61,7 +63,7 @@ pub(crate) struct Net {
     /// The packets that are held back for each receiver.
     held: BTreeMap<Id, Vec<Packet>>,
     /// The number of packets on each link, not counting bare acknowledgements.
-    pub(crate) packets: BTreeMap<(Id, Id), u32>,
+    pub(crate) packets: FxHashMap<(Id, Id), u32>,
     /// The first machine and port to refuse a peer because it listens on another address.
     pub(crate) unreachable_listener: Option<(Id, u16)>,
     /// For some machines, the source of the random choices for all packets to and from them.
@@ -122,12 +124,11 @@ impl Kernel {
             state::Event::Net(Event::Timeout(socket)) => self.net.tcp[*socket].may_retransmit(),
             _ => false,
         };
-        let backlog = self.pending_timers().filter(|(_, event)| is_backlog(event));
-        self.net.backlog = backlog.map(|(id, _)| id).collect();
+        self.net.backlog = self.timers.select(is_backlog);
     }
 
     /// Returns the time of the next arrival or retransmission that was pending at the heal.
     pub(crate) fn network_backlog(&self) -> Option<u64> {
-        self.net.backlog.iter().find_map(|timer| self.pending_until(*timer))
+        self.net.backlog.iter().find_map(|timer| self.timers.time_of(*timer))
     }
 }

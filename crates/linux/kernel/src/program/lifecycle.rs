@@ -160,9 +160,7 @@ impl Kernel {
         self.programs.tasks[thread] = None;
         self.signals.masks.remove(&thread);
         self.kill_thread(thread);
-        if let Some(file) = self.descriptors.held.remove(&thread) {
-            self.release(file);
-        }
+        self.release_held_file(thread);
     }
 
     /// Ends a process with a wait status. If it is a machine's first, the others are killed too.

@@ -7,8 +7,9 @@ use super::signals::Info;
 use crate::clock::Clock;
 use crate::id::{Pid, ThreadId};
 use crate::memory::SECOND;
-use crate::state::{Event, Kernel, TimerId};
+use crate::state::{Event, Kernel};
 use crate::timerfd::Setting;
+use crate::timers::TimerId;
 
 /// Returns the id of one of the three timers of `setitimer`. Those of `timer_create` are not
 /// negative.

@@ -282,10 +282,13 @@ impl Kernel {
             }
             _ => (rng.below(u64::from(*one_in)) == 0 && (rng.below(2) == 0) == after, DELAYS_US),
         };
+        if !chosen {
+            return None;
+        }
 
         // A slow machine lengthens the usual delays, but not those after a wake.
         let delays = if *is_slow && delays == DELAYS_US { SLOW_DELAYS_US } else { delays };
         let delay = Duration::from_micros(delays[rng.below(delays.len() as u64) as usize]);
-        chosen.then(|| self.at_last_call(id, after, delay))
+        Some(self.at_last_call(id, after, delay))
     }
 }

@@ -59,7 +59,7 @@ impl Call<'_> {
         kind: Syscall,
         object: impl FnOnce(&Self) -> String,
     ) -> SysResult<()> {
-        self.enter_labeled(kind, |call| LazyLabel::Written(Label::new(kind, object(call))))
+        self.enter_labeled(kind, |call| Label::new(kind, object(call)).into())
     }
 
     /// Like [`enter`](Self::enter), with the whole label of the call's effect.
@@ -115,7 +115,7 @@ impl Call<'_> {
         if !self.kernel.triggers.cues.is_empty() {
             let written = self.kernel.write_label(label);
             is_held = self.count_cues(&written.text);
-            label = LazyLabel::Written(written);
+            label = written.into();
         }
 
         let kernel = &mut *self.kernel;

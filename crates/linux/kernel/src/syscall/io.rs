@@ -25,13 +25,13 @@ pub(super) fn with_file(
     fd: i32,
     handler: impl FnOnce(&mut Call<'_>, FileId) -> SysResult,
 ) -> SysResult {
-    let held = call.kernel.descriptors.held.remove(&call.thread);
+    let held = call.kernel.scheduler.threads[call.thread].held_file.take();
     let file = held.filter(|_| call.progress.restarted);
     let result = file.map_or_else(|| call.kernel.descriptors.resolve(fd), Ok).and_then(|file| {
         let result = handler(call, file);
         if matches!(result, Err(Stop::Block)) {
             call.kernel.descriptors.retain(file);
-            call.kernel.descriptors.held.insert(call.thread, file);
+            call.kernel.scheduler.threads[call.thread].held_file = Some(file);
         }
         result
     });

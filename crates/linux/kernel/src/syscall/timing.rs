@@ -176,10 +176,10 @@ impl Kernel {
     /// Lengthens a call in a loop that only reads clocks.
     pub(crate) fn hasten_call(&mut self, thread: ThreadId) {
         const CALLS_PER_STRIDE: u64 = 10;
-        self.charge_extra(
-            thread,
-            (self.stride(thread) / CALLS_PER_STRIDE).saturating_sub(CALL_TIME),
-        );
+        let extra = (self.stride(thread) / CALLS_PER_STRIDE).saturating_sub(CALL_TIME);
+        if extra > 0 {
+            self.charge_extra(thread, extra);
+        }
     }
 
     /// Lengthens an `rdtsc` in a loop that only reads clocks. Returns whether the thread has

@@ -159,7 +159,10 @@ fn copy(buffer: &VecDeque<u8>, skip: usize, limit: usize) -> Vec<u8> {
     let end = buffer.len().min(skip.saturating_add(limit));
     let in_front = skip.min(front.len())..end.min(front.len());
     let in_back = skip.saturating_sub(front.len())..end.saturating_sub(front.len());
-    [&front[in_front], &back[in_back]].concat()
+    match in_back.is_empty() {
+        true => front[in_front].to_vec(),
+        false => [&front[in_front], &back[in_back]].concat(),
+    }
 }
 
 impl Tcp {

@@ -8,7 +8,8 @@ use super::output::{Flow, Segment};
 use crate::id::Id;
 use crate::log::Activity;
 use crate::net::Event;
-use crate::state::{self, Kernel, TimerId};
+use crate::state::{self, Kernel};
+use crate::timers::TimerId;
 use crate::trigger::Stall;
 use std::time::Duration;
 

@@ -5,7 +5,8 @@ use super::{State, Tcp};
 use crate::memory::SECOND;
 use crate::net::Event;
 use crate::net::options::Opt;
-use crate::state::{self, Kernel, TimerId};
+use crate::state::{self, Kernel};
+use crate::timers::TimerId;
 
 const MILLISECOND: u64 = SECOND / 1000;
 /// The initial retransmission timeouts for data and for a handshake, and the maximum. A timeout

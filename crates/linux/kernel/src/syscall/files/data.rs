@@ -18,7 +18,7 @@ use crate::memory::{Addr, Buffers};
 use crate::os::files::{read_input, write_log};
 use crate::scheduler::Channel;
 use crate::syscall::io::{read_file, with_file, write_file};
-use crate::trigger::{Label, LazyLabel};
+use crate::trigger::Label;
 use world::Edge;
 use world::parts::{IoError, Syscall};
 
@@ -202,9 +202,7 @@ fn read_regular(
     let is_effect =
         call.kernel.config.logs_locked_reads && call.kernel.fs.locks.is_shared(opened.inode);
     if is_effect && !call.progress.restarted {
-        call.note_effect(|call| {
-            LazyLabel::Written(Label::new(Syscall::Read, call.file_label(opened.inode)))
-        })?;
+        call.note_effect(|call| Label::new(Syscall::Read, call.file_label(opened.inode)).into())?;
     }
     call.enter_disk(Syscall::Read, opened.inode)?;
     let reads_contents = true;

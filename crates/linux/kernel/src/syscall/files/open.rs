@@ -6,7 +6,7 @@ use crate::disk::Write;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::file::File;
 use crate::fs::{Body, Look, Parent};
-use crate::id::Ino;
+use crate::id::{FileId, Ino};
 use crate::memory::Addr;
 use crate::scheduler::Channel;
 use libc::{
@@ -44,8 +44,8 @@ pub(crate) fn openat(
         0 => flags & (KEPT_FLAGS | O_CREAT | O_EXCL | O_TRUNC) | O_LARGEFILE,
         _ => flags & (O_PATH | O_CLOEXEC | O_DIRECTORY | O_NOFOLLOW),
     };
-    if call.kernel.descriptors.held.contains_key(&call.thread) {
-        return finish_fifo(call, flags);
+    if let Some(file) = call.kernel.scheduler.threads[call.thread].held_file {
+        return finish_fifo(call, file, flags);
     }
     let has = move |flag| flags & flag != 0;
     let read_only = flags & O_ACCMODE == O_RDONLY;
@@ -83,8 +83,8 @@ pub(crate) fn openat(
     if !has(O_PATH) && matches!(call.kernel.fs[inode].body, Body::Fifo) {
         let file = call.kernel.open_fifo(here, inode, flags)?;
         call.kernel.descriptors.retain(file);
-        call.kernel.descriptors.held.insert(call.thread, file);
-        return finish_fifo(call, flags);
+        call.kernel.scheduler.threads[call.thread].held_file = Some(file);
+        return finish_fifo(call, file, flags);
     } else if !has(O_PATH) {
         call.kernel.report_use(inode, libc::IN_OPEN);
     }
@@ -92,9 +92,8 @@ pub(crate) fn openat(
 }
 
 /// Gives an end of a pipe its descriptor. That of a named pipe first waits for the other end.
-fn finish_fifo(call: &mut Call<'_>, flags: i32) -> SysResult {
+fn finish_fifo(call: &mut Call<'_>, file: FileId, flags: i32) -> SysResult {
     let descriptors = &mut call.kernel.descriptors;
-    let file = descriptors.held[&call.thread];
     if let Kind::Pipe(end) = descriptors.file(file)?.kind
         && flags & libc::O_NONBLOCK == 0
         && !descriptors.pipes[end.pipe].has_met_partner(end)
@@ -102,8 +101,7 @@ fn finish_fifo(call: &mut Call<'_>, flags: i32) -> SysResult {
         return call.block(&[Channel::File(file)], None);
     }
     let fd = descriptors.duplicate(file, call.here, 0, flags & O_CLOEXEC != 0);
-    descriptors.held.remove(&call.thread);
-    call.kernel.release(file);
+    call.kernel.release_held_file(call.thread);
     Ok(fd as usize)
 }
 

@@ -54,9 +54,7 @@ pub(crate) fn cancel(
     signal: i32,
 ) -> SysResult {
     call.kernel.cancel_wait(call.thread);
-    if let Some(file) = call.kernel.descriptors.held.remove(&call.thread) {
-        call.kernel.release(file);
-    }
+    call.kernel.release_held_file(call.thread);
 
     // A partial transfer returns its count. In `connect`, `done` only marks a started handshake.
     if call.progress.done > 0 && number != nr::SYS_connect {

@@ -21,7 +21,7 @@ use crate::id::{FileId, Pid, local_pid};
 use crate::memory::{Addr, Plain, plain};
 use crate::net::Socket;
 use crate::state::Kernel;
-use crate::trigger::{Label, LazyLabel};
+use crate::trigger::Label;
 use address::Purpose;
 
 const OPEN_FLAGS: i32 = libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;
@@ -171,7 +171,7 @@ pub(super) fn listen(call: &mut Call<'_>, fd: i32, backlog: i32) -> SysResult {
     with_socket(call, fd, |call, open| {
         call.kernel.listen(open.socket, backlog)?;
         if matches!(open.socket, Socket::Tcp(_)) && !call.progress.restarted {
-            call.note_effect(|_| LazyLabel::Written(Label::listen()))?;
+            call.note_effect(|_| Label::listen().into())?;
         }
         Ok(0)
     })
