@@ -379,6 +379,16 @@ pub(super) unsafe fn create(
     let (error, fiber) =
         if fibers::are_on() { fibers::create(thread, create) } else { (create(), None) };
     simulation.threads[thread].fiber = fiber.unwrap_or_default();
+
+    // Invalid attributes fail on every host. Other errors depend on its load, and end the run.
+    if error == libc::EINVAL {
+        simulation.kernel.kill_thread(thread);
+        // SAFETY: no thread has started `run`, so the box is still ours.
+        drop(unsafe { Box::from_raw(launch) });
+        let is_counted = false;
+        steps::plan(&mut simulation, is_counted);
+        return error;
+    }
     if error != 0 {
         let error = std::io::Error::from_raw_os_error(error);
         halt(simulation, Reason::Failure(format!("the host cannot create a thread: {error}")));

@@ -20,6 +20,17 @@ fn monotonic() -> Duration {
 }
 
 #[isolated::test]
+fn a_thread_with_an_impossible_stack_is_refused_and_others_still_start() {
+    let results = compare(|_| {
+        [usize::MAX, 1 << 20].map(|size| {
+            let spawned = std::thread::Builder::new().stack_size(size).spawn(|| sleep(TICK));
+            spawned.map(|thread| thread.join().is_ok()).map_err(|error| error.raw_os_error())
+        })
+    });
+    assert_eq!(results, [Err(Some(libc::EINVAL)), Ok(true)]);
+}
+
+#[isolated::test]
 fn pthread_locks_exclude_and_condition_variables_wake() {
     let (count, timed_out) = compare(|_| {
         static mut LOCK: libc::pthread_mutex_t = libc::PTHREAD_MUTEX_INITIALIZER;
