@@ -72,10 +72,15 @@ impl Kernel {
     }
 
     /// Creates the name of a Unix socket, as `bind` does.
-    pub(crate) fn create_socket_name(&mut self, here: Id, path: &[u8]) -> SysResult<Ino> {
+    pub(crate) fn create_socket_name(
+        &mut self,
+        here: Id,
+        path: &[u8],
+        mode: u32,
+    ) -> SysResult<Ino> {
         let start = self.origin(here, path)?;
         let at = self.find_parent(here, start, path)?;
-        match self.create(here, &at, Body::Socket, 0o777) {
+        match self.create(here, &at, Body::Socket, mode) {
             Err(Stop::Error(Errno(libc::EEXIST))) => fail(libc::EADDRINUSE),
             result => result,
         }

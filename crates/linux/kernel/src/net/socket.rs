@@ -36,6 +36,8 @@ pub(crate) struct Common {
     /// A `SOCK_*` constant.
     pub(crate) kind: i32,
     pub(crate) options: Options,
+    /// The mode that `fchmod` sets. `bind` gives it to the name of a Unix socket.
+    pub(crate) permissions: u32,
     /// The pending error, which is reported once.
     pub(crate) error: Option<Errno>,
     /// The socket's open file. `None` before the socket is accepted, and after it is closed.
@@ -62,7 +64,8 @@ impl Shutdown {
 impl Common {
     fn new(machine: Id, pid: Pid, family: i32, kind: i32) -> Self {
         let (options, shutdown) = Default::default();
-        Self { machine, pid, family, kind, options, error: None, file: None, shutdown }
+        let permissions = 0o777;
+        Self { machine, pid, family, kind, options, permissions, error: None, file: None, shutdown }
     }
 
     /// Returns the state for a socket that this one accepts.

@@ -144,6 +144,10 @@ fn descriptor_status(call: &mut Call<'_>, fd: i32) -> SysResult<Statx> {
     let owner = Ownership { user: own.user.file, group: own.group.file };
     Ok(match &call.kernel.descriptors.file(file)?.kind {
         &Kind::Inode(handle) => inode_status(call, handle.inode),
+        kind @ &Kind::Socket(socket) => {
+            let mode = kind.mode() | call.kernel.net.common(socket).permissions;
+            anonymous_status(mode, kind.inode_number(file), owner)
+        }
         kind => anonymous_status(kind.mode() | 0o600, kind.inode_number(file), owner),
     })
 }
@@ -287,6 +291,11 @@ fn set_mode(call: &mut Call<'_>, inode: Ino, mode: u32) -> SysResult {
 }
 
 pub(crate) fn fchmod(call: &mut Call<'_>, fd: i32, mode: u32) -> SysResult {
+    let file = call.kernel.descriptors.resolve(fd)?;
+    if let Kind::Socket(socket) = call.kernel.descriptors.file(file)?.kind {
+        call.kernel.net.common(socket).permissions = mode & 0o7777;
+        return Ok(0);
+    }
     changeable(call, fd)?.map_or(Ok(0), |inode| set_mode(call, inode, mode))
 }
 

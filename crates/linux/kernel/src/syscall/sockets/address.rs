@@ -84,7 +84,10 @@ fn resolve_name(
                     let taken = call.kernel.find_socket_name(call.here, path).is_ok();
                     return fail(if taken { libc::EADDRINUSE } else { libc::EINVAL });
                 }
-                Purpose::Bind => call.kernel.create_socket_name(call.here, path)?,
+                Purpose::Bind => {
+                    let mode = call.kernel.net.common(open.socket).permissions;
+                    call.kernel.create_socket_name(call.here, path, mode)?
+                }
                 Purpose::Connect | Purpose::Send => {
                     call.kernel.find_socket_name(call.here, path)?
                 }

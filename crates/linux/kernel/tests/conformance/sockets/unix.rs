@@ -3,7 +3,7 @@
 use super::sys::{Name, own, pipe, socket, socketpair};
 use super::{compare, see};
 use libc::*;
-use std::os::unix::fs::FileTypeExt as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::thread::scope;
 
 #[isolated::test]
@@ -22,6 +22,24 @@ fn a_path_outlives_its_socket() {
         see!(log: new().connect(&name), new().connect(&moved), drop(listener));
         see!(log: new().connect(&moved), new().bind(&moved), new().bind(&name));
         see!(log: new().connect(&Name::unix(directory)));
+    });
+}
+
+#[isolated::test]
+fn a_name_gets_the_mode_that_its_socket_has_at_bind() {
+    compare(|log, directory| {
+        let path = directory.join("socket");
+        let listener = socket(AF_UNIX, SOCK_STREAM).unwrap();
+        // SAFETY: the call takes no pointer.
+        let set_mode = |mode| unsafe { fchmod(listener.raw(), mode) };
+        // SAFETY: all zeros is a valid `stat`, which is all that the call writes.
+        let own_mode = || unsafe {
+            let mut status: stat = std::mem::zeroed();
+            (fstat(listener.raw(), &raw mut status), status.st_mode)
+        };
+
+        see!(log: own_mode(), set_mode(0o500), own_mode(), listener.bind(&Name::unix(&path)));
+        see!(log: set_mode(0o700), own_mode(), path.metadata().unwrap().mode());
     });
 }
 
