@@ -202,7 +202,7 @@ fn conclude(state: &mut State, verdict: Verdict) -> Outcome {
         digest: state.trace.digest(),
         ended_at,
         // A run without steps counts as a halt, and a few of those end the search.
-        steps: if state.findings.is_refused() { 0 } else { state.trace.events.len() as u64 },
+        steps: if state.findings.is_refused() { 0 } else { state.trace.next_index() as u64 },
         deliveries: state.driven.messages.unwrap_or(state.trace.sent),
         operations: (operations.started, operations.succeeded),
         errors: if operations.succeeded == 0 { state.clients.take_errors() } else { Vec::new() },

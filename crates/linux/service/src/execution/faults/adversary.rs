@@ -335,7 +335,7 @@ impl Cluster for State {
         };
         self.note(what, node, Some(origin), &id, || text);
         if begins {
-            self.faults.announce(fault, self.trace.events.len() - 1);
+            self.faults.announce(fault, self.trace.next_index() - 1);
 
             let mut stopped = Vec::new();
             if STOPPING.has(kind.kind()) {

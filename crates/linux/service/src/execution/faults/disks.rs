@@ -143,11 +143,11 @@ impl State {
     /// Traces one unsynced write. If the write is lost, also records how a case can select it.
     /// `index_in_file` is its position among the unsynced writes to the same file.
     fn note_unsynced(&mut self, node: NodeId, cause: Origin, write: Unsynced, index_in_file: u32) {
-        let index = self.trace.events.len();
+        let index = self.trace.next_index();
         let kept = write.fate == Fate::Kept;
         let (text, path) = write.describe();
         self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
-        if let Some(event) = self.trace.events.last_mut() {
+        if let Some(event) = self.trace.just_pushed() {
             event.tag = Some(Tag::Unsynced { kept, path });
         }
         if kept {
@@ -171,7 +171,7 @@ impl State {
             let is_cited =
                 self.trace.lost.iter().any(|lost| lost.write.rules().any(|cited| cited == rule));
             if !is_cited {
-                evidence.push(self.trace.events.len());
+                evidence.push(self.trace.next_index());
                 let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
                 self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
             }

@@ -321,8 +321,8 @@ impl State {
 
         // A job mostly changes other machines' disks, so its progress is measured only in time.
         let is_change = |event: &&RunEvent| {
-            let is_on_disk =
-                matches!(event.data, Some(EventData::Syscall(call)) if call != Syscall::Send);
+            // Sends have no events yet, so these are all calls on the disk.
+            let is_on_disk = matches!(event.data, Some(EventData::Syscall(_)));
             is_on_disk && event.node == node && event.at >= since
         };
         let changes = if is_job { 0 } else { self.trace.events.iter().filter(is_change).count() };

@@ -166,7 +166,7 @@ impl State {
         let suffix = if is_program { " (program)" } else { "" };
         let text = format!("incarnation {incarnation}{suffix}{changes}");
         self.note(EventKind::Boot, node, Some(origin), &incarnation, || text);
-        if is_program && let Some(event) = self.trace.events.last_mut() {
+        if is_program && let Some(event) = self.trace.just_pushed() {
             event.tag = Some(Tag::Program);
         }
 

@@ -39,6 +39,9 @@ pub(super) fn report(mut ended: Ended, order: &SharedOrder, package: &Path) -> R
     let scheduled = finish_case(state, order);
     let has_lost_writes = !state.trace.lost.is_empty();
     let struck = struck(&state.trace, &state.input, &state.topology);
+    if detail != Detail::Outcome {
+        state.trace.unpack();
+    }
 
     // The systematic search, which tries a fault at each step of a request, names those steps after
     // the messages of a fault-free run. So such a run is decoded too.

@@ -95,7 +95,7 @@ impl Draft {
         let case = state.input.case()?;
         let decisions = &state.input.decisions;
         let is_cut_off = !state.clients.queues.are_dismissed();
-        let ended_at = state.trace.events.last().map_or(0, |event| event.at);
+        let ended_at = state.trace.last_event_at().unwrap_or(0);
 
         Some(Scheduled {
             heal_at: case.heal_at,

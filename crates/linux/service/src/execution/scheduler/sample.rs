@@ -1,7 +1,7 @@
 //! What the nodes do for one update. The next update will probably be much the same, so this says
 //! which node leads, and at which system calls a fault can hit.
 
-use crate::execution::state::trace::Trace;
+use crate::execution::state::trace::{Trace, Transfer};
 use crate::kinds::pick;
 use crate::scenario::event::EventData;
 use node::{NodeId, Rng};
@@ -29,24 +29,32 @@ struct Site<'a> {
 
 impl Sample {
     /// Returns the system calls from the update's start until a while after its answer, because
-    /// some replicas may be behind.
+    /// some replicas may be behind. Those of each kind are in order.
     fn sites<'a>(&self, trace: &'a Trace) -> Vec<Site<'a>> {
-        let events = &trace.events;
-        let first = events.partition_point(|event| event.at <= self.begun_at);
-        let is_over = |at: u64, what| {
-            at > self.begun_at + 2 * self.took
-                || at > self.begun_at + self.took && what == EventKind::Invoke
-        };
-        let count =
-            events[first..].iter().take_while(|event| !is_over(event.at, event.what)).count();
-        let site = |index: usize| {
-            let event = &events[index];
+        let answered_at = self.begun_at + self.took;
+        let limit = answered_at + self.took;
+        let first = trace.events.partition_point(|event| event.at <= self.begun_at);
+        let until = |end| trace.events[first..].iter().take_while(move |event| event.at <= end);
+        let next_call =
+            until(limit).find(|event| event.at > answered_at && event.what == EventKind::Invoke);
+        let end = next_call.map_or(limit, |call| call.at);
+
+        let on_disk = until(end).filter_map(|event| {
             let Some(EventData::Syscall(syscall)) = event.data else { return None };
-            let record = trace.records.binary_search_by_key(&index, |record| record.0).ok()?;
-            let file = trace.records[record].2.as_deref();
-            Some(Site { node: event.node, syscall, peer: event.peer, file })
-        };
-        (first..first + count).filter_map(site).collect()
+            Some(Site { node: event.node, syscall, peer: None, file: event.file.as_deref() })
+        });
+        let sends = self.sends(trace, end).filter(|send| send.is_traced).map(|send| {
+            let Address { from, to, .. } = send.address;
+            Site { node: from, syscall: Syscall::Send, peer: Some(to), file: None }
+        });
+        on_disk.chain(sends).collect()
+    }
+
+    /// Iterates over the sends from the update's start until the time `end`.
+    fn sends<'a>(&self, trace: &'a Trace, end: u64) -> impl Iterator<Item = &'a Transfer> {
+        let first = trace.transfers.partition_point(|transfer| transfer.at <= self.begun_at);
+        let during = trace.transfers[first..].iter().take_while(move |own| own.at <= end);
+        during.filter(|transfer| transfer.is_send)
     }
 
     /// Returns whether a node has made a kind of system call for the update.
@@ -102,11 +110,7 @@ impl Sample {
 
     /// Picks one of the update's messages, as a message of `call`.
     pub(super) fn message(&self, trace: &Trace, call: u32, rng: &mut Rng) -> Option<Address> {
-        let first = trace.transfers.partition_point(|transfer| transfer.at <= self.begun_at);
-        let during = trace.transfers[first..]
-            .iter()
-            .take_while(|transfer| transfer.at <= self.begun_at + self.took);
-        let sends: Vec<_> = during.filter(|transfer| transfer.is_send).collect();
+        let sends = Vec::from_iter(self.sends(trace, self.begun_at + self.took));
         let send = sends.get(rng.below(sends.len().max(1) as u64) as usize)?;
         Some(Address { origin: Origin::Call(call), ..send.address })
     }

@@ -45,27 +45,20 @@ fn styles(allowed: Faults, nodes: usize) -> impl Iterator<Item = Style> {
 /// Returns a trace of system calls, each with its time in milliseconds, its node and its peer.
 fn trace(calls: &[(u64, u16, Syscall, Option<u16>)]) -> Trace {
     let mut trace = Trace::default();
-    for (index, &(at, node, syscall, peer)) in calls.iter().enumerate() {
-        let event = TraceEvent::new(at * MILLISECOND, NodeId(node), EventKind::Mark, "");
-        trace.push(TraceEvent { peer: peer.map(NodeId), ..event }, &());
-        trace.tag(EventData::Syscall(syscall));
-        trace.records.push((index, 0, None));
+    for &(at, node, syscall, peer) in calls {
+        if let Some(peer) = peer {
+            trace.push_transfer(transfer(at, node, peer, true), 0);
+        } else {
+            let event = TraceEvent::new(at * MILLISECOND, NodeId(node), EventKind::Mark, "");
+            trace.push(event.into(), &());
+            trace.tag(EventData::Syscall(syscall));
+        }
     }
     trace
 }
 
 fn transfer(at_ms: u64, from: u16, to: u16, is_send: bool) -> Transfer {
-    Transfer {
-        meaning: None,
-        index: 0,
-        at: at_ms * MILLISECOND,
-        is_send,
-        is_traced: true,
-        message: kernel::Message { stream: 0, bytes: 0..1, is_all_that_arrived: false },
-        text: String::new(),
-        excerpt: None,
-        address: Address { from: NodeId(from), to: NodeId(to), origin: Origin::Heal, nth: 1 },
-    }
+    Transfer::example(at_ms * MILLISECOND, from, to, is_send)
 }
 
 #[test]
@@ -165,6 +158,17 @@ fn the_leader_sends_to_the_most_nodes() {
     ]);
     assert_eq!(UPDATE.leader(&trace, 3), NodeId(1));
     assert_eq!(UPDATE.leader(&Trace::default(), 3), UPDATE.to);
+}
+
+#[test]
+fn the_calls_of_an_update_are_those_of_nodes_before_the_next_operation() {
+    let mut trace = trace(&[(21, 0, Syscall::Send, Some(1))]);
+    trace.push_transfer(Transfer { is_traced: false, ..transfer(22, 3, 0, true) }, 0);
+    trace.push(TraceEvent::new(23 * MILLISECOND, NodeId(3), EventKind::Invoke, "").into(), &());
+    trace.push_transfer(transfer(24, 1, 0, true), 0);
+
+    let has_sent = |node| UPDATE.has_syscall(&trace, NodeId(node), Syscall::Send);
+    assert_eq!([0, 3, 1].map(has_sent), [true, false, false]);
 }
 
 #[test]

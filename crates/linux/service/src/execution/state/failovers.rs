@@ -22,7 +22,7 @@ const START_TIME_NS: u64 = 3_000_000_000;
 /// What the ends of calls have shown about failovers.
 #[derive(Default)]
 pub(in crate::execution) struct Failovers {
-    /// The number of trace events already examined.
+    /// The number of events in the packed trace that have been examined.
     pub(in crate::execution) seen_events: usize,
     /// The number of random packet delays and losses already examined.
     pub(in crate::execution) seen_random_faults: usize,

@@ -316,7 +316,7 @@ pub(in crate::execution) struct Stopping {
 pub(in crate::execution) struct Scripted {
     pub(in crate::execution) is_stopped: bool,
     pub(in crate::execution) is_paused: bool,
-    /// For each [`Watcher`], the index of the first event in which to look for output.
+    /// For each [`Watcher`], the position in the packed trace from which to look for output.
     pub(in crate::execution) output_from: [usize; 2],
 }
 

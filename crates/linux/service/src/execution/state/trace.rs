@@ -1,18 +1,21 @@
 //! The trace of a run, and its digest.
 //!
-//! Every run records the same events, whether or not it will be shown. Otherwise a run that is
-//! shown would allocate differently, and code that hashes addresses would behave differently in it.
-//! Formatting the messages is most of the cost, so a Rust test does that after the run, and only if
-//! the run is shown.
+//! Every run records the same data, whether or not it will be shown. Otherwise a run that is shown
+//! would allocate differently, and code that hashes addresses would behave differently in it.
+//!
+//! Most events are messages, and a search needs none of them. So while the run lasts, the trace is
+//! *packed*: a send or a receive is only a [`Transfer`], which in a Rust test has no text either.
+//! The messages get their events and their texts after the run, and only if those are needed.
 
 use crate::narration::Meaning;
 use crate::scenario::event::EventData;
 use checkers::Verdict;
 use kernel::{Excerpt, Excerpts, Message, Record, Unsynced, control, long_list};
-use node::NodeId;
+use node::{Incarnation, NodeId};
 use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::ops::{Deref, DerefMut};
+use world::parts::Syscall;
 use world::{Address, Drawn, EventKind, TraceEvent};
 
 /// The most bytes of possible JSON that a run keeps for its report.
@@ -23,11 +26,15 @@ const MAX_JSON_BYTES: usize = 32 << 20;
 pub(in crate::execution) struct RunEvent {
     pub(in crate::execution) trace: TraceEvent,
     pub(in crate::execution) data: Option<EventData>,
+    /// The number of the kernel's record that it came from.
+    pub(in crate::execution) record: Option<u64>,
+    /// The file that it wrote or synced.
+    pub(in crate::execution) file: Option<String>,
 }
 
 impl From<TraceEvent> for RunEvent {
     fn from(trace: TraceEvent) -> Self {
-        Self { trace, data: None }
+        Self { trace, data: None, record: None, file: None }
     }
 }
 
@@ -47,14 +54,16 @@ impl DerefMut for RunEvent {
 
 /// The events of a run, and what is known about them.
 ///
-/// While the run lasts, each event is in the digest, and keeps its index. Once the trace is closed,
-/// nothing more is recorded.
+/// Each event is in the digest. Its *index* is its position in `events` after [`Trace::unpack`].
+/// Once the trace is closed, nothing more is recorded.
 #[derive(Default)]
 pub(in crate::execution) struct Trace {
     /// Computes the digest, and records no events of its own.
     hasher: world::parts::Trace,
-    /// The events so far, without the kernel's pending records.
+    /// The events so far, without the kernel's pending records and the packed events.
     pub(in crate::execution) events: Vec<RunEvent>,
+    /// The number of transfers whose events are not yet in `events`.
+    packed: usize,
     /// When the trace has ended, and the verdict then. Nothing later is recorded or judged.
     closed: Option<(u64, Verdict)>,
     /// The unfinished futures that were dropped, once a run that is shown has ended.
@@ -63,9 +72,6 @@ pub(in crate::execution) struct Trace {
     spare_records: Vec<Record>,
     /// The number of sends by nodes.
     pub(in crate::execution) sent: u64,
-    /// For each event that came from a kernel record: its index, the record's number, and the file
-    /// that it wrote or synced.
-    pub(in crate::execution) records: Vec<(usize, u64, Option<String>)>,
     /// The index of each preemption's event.
     pub(in crate::execution) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
@@ -104,7 +110,6 @@ impl Trace {
         Self {
             events: long_list(),
             spare_records: long_list(),
-            records: long_list(),
             transfers: long_list(),
             ..Self::default()
         }
@@ -113,18 +118,43 @@ impl Trace {
     /// Adds the texts of the messages that have none yet. Call this after the run.
     pub(in crate::execution) fn describe_messages(&mut self, excerpts: &Excerpts) {
         for transfer in &mut self.transfers {
-            let Some(excerpt) = transfer.excerpt.take() else { continue };
-            let text = match transfer.is_traced {
-                true => &mut self.events[transfer.index].text,
-                false => &mut transfer.text,
-            };
-            *text = excerpts.describe(excerpt);
+            if let Some(excerpt) = transfer.excerpt.take() {
+                transfer.text = excerpts.describe(excerpt);
+            }
         }
     }
 
-    /// Records what the last event means.
+    /// Puts the transfers' events among the others. Call this once, after the run.
+    pub(in crate::execution) fn unpack(&mut self) {
+        let all = Vec::with_capacity(self.next_index());
+        let mut others = std::mem::replace(&mut self.events, all).into_iter();
+        for transfer in self.transfers.iter_mut().filter(|transfer| transfer.is_traced) {
+            self.events.extend(others.by_ref().take(transfer.index - self.events.len()));
+            self.events.push(transfer.take_event());
+        }
+        self.events.extend(others);
+        self.packed = 0;
+    }
+
+    /// Returns the index of the next event, which is also the number of events so far.
+    pub(in crate::execution) fn next_index(&self) -> usize {
+        self.events.len() + self.packed
+    }
+
+    /// Returns the time of the last event.
+    pub(in crate::execution) fn last_event_at(&self) -> Option<u64> {
+        let packed = self.transfers.iter().rfind(|transfer| transfer.is_traced);
+        self.events.last().map(|event| event.at).max(packed.map(|transfer| transfer.at))
+    }
+
+    /// Returns the event that has just been pushed, unless the trace is closed and has ignored it.
+    pub(in crate::execution) fn just_pushed(&mut self) -> Option<&mut RunEvent> {
+        self.events.last_mut().filter(|_| self.closed.is_none())
+    }
+
+    /// Records the meaning of the event that has just been pushed.
     pub(in crate::execution) fn tag(&mut self, data: EventData) {
-        if let Some(event) = self.events.last_mut() {
+        if let Some(event) = self.just_pushed() {
             event.data = Some(data);
         }
     }
@@ -147,11 +177,23 @@ impl Trace {
     }
 
     /// Appends an event and adds it to the digest, unless the trace is closed.
-    pub(in crate::execution) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
+    pub(in crate::execution) fn push(&mut self, mut event: RunEvent, about: &impl Hash) {
         if self.closed.is_none() {
             self.hasher.hash(event.at, event.what, event.node, about);
-            self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
+            event.digest = self.digest();
+            self.events.push(event);
         }
+    }
+
+    /// Appends a transfer, and adds it to the digest. `payload` is the hash of its bytes.
+    pub(in crate::execution) fn push_transfer(&mut self, mut transfer: Transfer, payload: u64) {
+        debug_assert!(self.closed.is_none(), "a closed trace discards the kernel's records");
+        let about = (&transfer.text, payload);
+        self.hasher.hash(transfer.at, transfer.kind(), transfer.address.from, &about);
+        transfer.digest = self.digest();
+        transfer.index = self.next_index();
+        self.packed += usize::from(transfer.is_traced);
+        self.transfers.push(transfer);
     }
 
     /// Takes the kernel's pending records. A closed trace discards them.
@@ -221,7 +263,7 @@ pub(in crate::execution) struct Transfer {
     /// Whether it has an event of its own in the trace.
     pub(in crate::execution) is_traced: bool,
     pub(in crate::execution) message: Message,
-    /// The description of its bytes, if it has no event.
+    /// The description of its bytes, unless its event has taken that.
     pub(in crate::execution) text: String,
     /// Its bytes, until they are described.
     pub(in crate::execution) excerpt: Option<Excerpt>,
@@ -229,9 +271,32 @@ pub(in crate::execution) struct Transfer {
     pub(in crate::execution) address: Address,
     /// Its significance for the printed trace, such as being late or resent.
     pub(in crate::execution) meaning: Option<Meaning>,
+    /// Its machine's incarnation.
+    pub(in crate::execution) incarnation: Incarnation,
+    /// The number of the kernel's record.
+    pub(in crate::execution) record: u64,
+    /// The run's digest after it.
+    pub(in crate::execution) digest: u64,
 }
 
 impl Transfer {
+    fn kind(&self) -> EventKind {
+        if self.is_send { EventKind::Send } else { EventKind::Receive }
+    }
+
+    /// Returns its event, which takes its text.
+    fn take_event(&mut self) -> RunEvent {
+        let text = std::mem::take(&mut self.text);
+        let trace = TraceEvent {
+            peer: Some(self.address.to),
+            incarnation: self.incarnation,
+            digest: self.digest,
+            ..TraceEvent::new(self.at, self.address.from, self.kind(), text)
+        };
+        let data = self.is_send.then_some(EventData::Syscall(Syscall::Send));
+        RunEvent { trace, data, record: Some(self.record), file: None }
+    }
+
     /// Sets the transfer's meaning, unless it has one, and copies the meaning to its event.
     pub(in crate::execution) fn mean(&mut self, events: &mut [RunEvent], meaning: Meaning) {
         let meaning = *self.meaning.get_or_insert(meaning);
@@ -251,4 +316,70 @@ pub(in crate::execution) struct LostEvent {
     /// The indices of the events that justify the file system rules which allow this loss. A rule
     /// is justified only at its first use in the run.
     pub(in crate::execution) evidence: Vec<usize>,
+}
+
+#[cfg(test)]
+impl Transfer {
+    /// Returns a send or a receive of one byte, which has an event.
+    pub(in crate::execution) fn example(at: u64, from: u16, to: u16, is_send: bool) -> Self {
+        let origin = world::Origin::Heal;
+        Self {
+            index: 0,
+            at,
+            is_send,
+            is_traced: true,
+            message: Message { stream: 0, bytes: 0..1, is_all_that_arrived: false },
+            text: String::new(),
+            excerpt: None,
+            address: Address { from: NodeId(from), to: NodeId(to), origin, nth: 1 },
+            meaning: None,
+            incarnation: 1,
+            record: 0,
+            digest: 0,
+        }
+    }
+}
+
+#[test]
+fn unpacking_gives_each_event_its_index_and_its_digest() {
+    use EventKind::{Mark, Receive, Send};
+    let mut trace = Trace::default();
+    let mut expected = Vec::new();
+
+    for (at, what) in (0..).zip([Send, Mark, Mark, Receive, Send, Mark, Receive]) {
+        // A client's transfer has no event.
+        trace.push_transfer(Transfer { is_traced: false, ..Transfer::example(at, 3, 0, true) }, 0);
+        assert_eq!(trace.next_index(), expected.len());
+
+        let text = format!("event {at}");
+        if what == Mark {
+            trace.push(TraceEvent::new(at, NodeId(0), what, &text).into(), &());
+        } else {
+            let transfer = Transfer::example(at, 0, 1, what == Send);
+            trace.push_transfer(Transfer { text: text.clone(), ..transfer }, 0);
+        }
+        assert_eq!(trace.last_event_at(), Some(at));
+        expected.push((at, what, text, trace.digest()));
+    }
+    assert_eq!(trace.events.len(), 3, "no message has an event yet");
+
+    trace.unpack();
+    assert_eq!(trace.next_index(), expected.len());
+    let events = trace.events.into_iter().map(|event| event.trace);
+    let found = events.map(|event| (event.at, event.what, event.text, event.digest));
+    assert_eq!(Vec::from_iter(found), expected);
+}
+
+#[test]
+fn an_unpacked_send_has_its_machines_and_its_record() {
+    let mut trace = Trace::default();
+    trace.push_transfer(
+        Transfer { incarnation: 3, record: 9, ..Transfer::example(0, 1, 2, true) },
+        0,
+    );
+    trace.unpack();
+
+    let send = &trace.events[0];
+    assert_eq!((send.node, send.incarnation, send.peer), (NodeId(1), 3, Some(NodeId(2))));
+    assert_eq!((send.record, &send.data), (Some(9), &Some(EventData::Syscall(Syscall::Send))));
 }

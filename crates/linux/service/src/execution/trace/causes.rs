@@ -111,7 +111,7 @@ impl<'a> Tracker<'a> {
             event.what = EventKind::Receive;
             self.sent.receive(message, &mut event);
         }
-        Some(RunEvent { trace: event, data: transfer.meaning.map(EventData::Meaning) })
+        Some(RunEvent { data: transfer.meaning.map(EventData::Meaning), ..event.into() })
     }
 
     /// Gives an event its origin, if it needs one. `message` is what it sends or receives.

@@ -20,7 +20,7 @@ fn elapsed(start: u64, end: u64) -> Duration {
     Duration::from_micros((end / 1000).saturating_sub(start / 1000))
 }
 
-/// Corrects the lengths in the events of the case's faults. Call this after the run.
+/// Corrects the lengths in the events of the case's faults. The trace must be unpacked.
 pub(in crate::execution) fn correct_fault_lengths(
     trace: &mut Trace,
     input: &Input,

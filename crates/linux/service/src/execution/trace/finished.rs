@@ -20,7 +20,7 @@ const SLOW_READ_NS: u64 = 50_000_000;
 
 impl State {
     /// Takes the events. With `package`, each gets the line of that package which caused it, and
-    /// repeated writes are merged. Call this after the run.
+    /// repeated writes are merged. The trace must be unpacked.
     pub(in crate::execution) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
         correct_fault_lengths(&mut self.trace, &self.input, &self.faults, &self.topology);
         let mut events = std::mem::take(&mut self.trace.events);
@@ -39,24 +39,22 @@ impl State {
         // This compares the texts of messages, so it comes before source lines are appended.
         let client_events = self.explain_messages(&mut events);
 
-        let mut files = vec![None; events.len()];
-        for (index, number, file) in &self.trace.records {
-            if let Some(line) = lines.get(number) {
-                events[*index].set_site(line);
+        for event in &mut events {
+            if let Some(line) = event.record.and_then(|number| lines.get(&number)) {
+                event.set_site(line);
             }
-            files[*index] = file.as_deref();
         }
 
         // Inserting and merging come last, because the steps above know events by their indices.
         let mut client_events = client_events.into_iter().peekable();
         let mut all = Vec::new();
-        for (index, event_with_file) in events.into_iter().zip(files).enumerate() {
+        for (index, event) in events.into_iter().enumerate() {
             while let Some(added) = client_events.next_if(|added| added.before == index) {
-                all.push((added.event, None));
+                all.push(added.event);
             }
-            all.push(event_with_file);
+            all.push(event);
         }
-        merge_repeats(all)
+        merge_repeats(&all)
     }
 
     /// Marks the messages that were resent or read late, and gives each event its cause. Returns
@@ -88,7 +86,7 @@ impl State {
     }
 
     /// Takes the events, without their text. Each send has the address of its packet, and the
-    /// clients' sends come last. Call this after the run.
+    /// clients' sends come last. The trace must be unpacked.
     pub(in crate::execution) fn take_data(&mut self) -> Vec<RunEvent> {
         let mut events = self.take_events(None);
         for event in &mut events {

@@ -127,6 +127,7 @@ pub(in crate::execution) fn add_hangups(
         let mut trace = TraceEvent::new(at, node, EventKind::Mark, text);
         let own = events[..index].iter().rfind(|event| event.node == node);
         trace.incarnation = own.map_or(0, |own| own.incarnation);
-        events.insert(index, RunEvent { trace, data: Some(EventData::Meaning(Meaning::Hangup)) });
+        let data = Some(EventData::Meaning(Meaning::Hangup));
+        events.insert(index, RunEvent { data, ..trace.into() });
     }
 }

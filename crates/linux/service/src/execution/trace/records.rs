@@ -3,17 +3,17 @@
 //! The kernel keeps a *record* of each system call that matters, and of each fault that it injects.
 //! The trace *catches up* with those before each event of the harness's own, so that it stays in
 //! order. Every record is part of the digest, but only some become events. A send or a receive
-//! between two machines also becomes a *transfer*.
+//! between two machines becomes a *transfer*, which stands for its event until the run has ended.
 
 use crate::evidence::Fact;
-use crate::execution::state::trace::{Carrier, Transfer};
+use crate::execution::state::trace::{Carrier, RunEvent, Transfer};
 use crate::execution::state::{State, stops};
 use crate::narration::Meaning;
 use crate::scenario::event::EventData;
 use crate::scenario::faults;
 use checkers::Verdict;
-use kernel::{Activity, PacketFault, Record};
-use node::NodeId;
+use kernel::{Activity, Message, PacketFault, Record};
+use node::{Incarnation, NodeId};
 use std::hash::Hash;
 use std::time::Duration;
 use world::parts::{Syscall, Tag};
@@ -32,10 +32,8 @@ impl State {
     ) {
         stops::at_event(kernel::now(), node, what);
         self.catch_up();
-        self.add(
-            TraceEvent { origin, ..TraceEvent::new(kernel::now(), node, what, text()) },
-            about,
-        );
+        let event = TraceEvent { origin, ..TraceEvent::new(kernel::now(), node, what, text()) };
+        self.add(event.into(), about);
     }
 
     /// Moves the kernel's pending records into the trace.
@@ -47,8 +45,8 @@ impl State {
         self.trace.recycle(records);
     }
 
-    /// Adds one of the kernel's records to the digest and, if `has_event` accepts it, to the
-    /// events.
+    /// Adds one of the kernel's records to the digest. It also becomes a transfer if it is one, or
+    /// else an event if `has_event` accepts it.
     fn add_record(&mut self, mut record: Record) {
         let Record { at, activity, payload, .. } = record;
         if activity == Activity::Send && record.peer == Some(self.topology.body_machine()) {
@@ -64,6 +62,10 @@ impl State {
             let origin = self.trace.latest_call.map_or(Origin::Boot(from.0), Origin::Call);
             Address { from, to, origin, nth: record.packet }
         });
+
+        if let Some((address, message)) = address.zip(record.message.take()) {
+            return self.add_transfer(record, address, message);
+        }
 
         let mut origin = None;
         let mut preface = None;
@@ -100,12 +102,7 @@ impl State {
             }
         };
 
-        let node = node.filter(|node| self.has_event(activity, *node, peer));
-        if let Some(address) = address {
-            self.add_transfer(&mut record, address, node.is_some());
-        }
-
-        let Some(node) = node else {
+        let Some(node) = node.filter(|node| self.has_event(activity, *node)) else {
             self.trace.hash(&(activity, &record.text, payload));
             return;
         };
@@ -120,11 +117,12 @@ impl State {
     }
 
     /// Returns whether a record of this machine becomes an event.
-    fn has_event(&self, activity: Activity, node: NodeId, peer: Option<NodeId>) -> bool {
+    fn has_event(&self, activity: Activity, node: NodeId) -> bool {
         match activity {
             Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
             Activity::Break(_) | Activity::Answer(_) | Activity::Lookup(_) => true,
-            Activity::Send | Activity::Receive if peer.is_none() => false,
+            // Those between two of the trace's machines are transfers instead.
+            Activity::Send | Activity::Receive => false,
             // A client's calls and results are traced separately, and the test's body is not.
             _ => self.topology.is_node(node),
         }
@@ -158,44 +156,49 @@ impl State {
         if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }
     }
 
-    /// Moves a record's message, if it has one, into a new transfer. `is_traced` says that the
-    /// record also becomes an event, which must be the next one.
-    fn add_transfer(&mut self, record: &mut Record, address: Address, is_traced: bool) {
-        let Some(message) = record.message.take() else { return };
-        if let Some(bytes) = record.json.take() {
+    /// Adds the record of a send or a receive between two machines.
+    fn add_transfer(&mut self, record: Record, address: Address, message: Message) {
+        let is_send = record.activity == Activity::Send;
+        // A client's calls and results are traced separately, and the test's body is not.
+        let is_traced = self.topology.is_node(address.from);
+        if is_send && is_traced {
+            self.trace.sent += 1;
+            // A machine that serves a client has started.
+            let is_reply = !self.topology.is_node(address.to);
+            self.topology[address.from].was_ready |= is_reply && !self.input.is_first_run();
+        }
+        if let Some(bytes) = record.json {
             self.trace.keep_json(Carrier::Send(self.trace.transfers.len()), bytes);
         }
 
-        self.trace.transfers.push(Transfer {
-            index: self.trace.events.len(),
+        let transfer = Transfer {
             at: record.at,
-            is_send: record.activity == Activity::Send,
+            is_send,
             is_traced,
             message,
-            text: if is_traced { String::new() } else { record.text.clone() },
-            excerpt: record.excerpt.take(),
+            text: record.text,
+            excerpt: record.excerpt,
             address,
             meaning: None,
-        });
+            incarnation: self.incarnation(address.from),
+            record: record.number,
+            // The trace sets these two.
+            index: 0,
+            digest: 0,
+        };
+        self.trace.push_transfer(transfer, record.payload);
         self.note_reply();
     }
 
     /// Appends the event of a record, and updates the counters and the findings that it affects.
     fn add_record_event(&mut self, mut event: TraceEvent, record: Record) {
         let Record { activity, text, file, json, payload, number, .. } = record;
-        let index = self.trace.events.len();
+        let index = self.trace.next_index();
         if let Some((bytes, file)) = json.zip(file.as_ref()) {
             self.trace.keep_json(Carrier::Write(index, file.clone()), bytes);
         }
-        self.trace.records.push((index, number, file));
 
         match activity {
-            Activity::Send => {
-                self.trace.sent += 1;
-                // A machine that serves a client has started.
-                let is_reply = event.peer.is_some_and(|peer| !self.topology.is_node(peer));
-                self.topology[event.node].was_ready |= is_reply && !self.input.is_first_run();
-            }
             Activity::Preempt => self.trace.preempted.push(index),
             Activity::Error => self.findings.add(Fact::IoError),
             Activity::Stall => event.tag = Some(Tag::Stall),
@@ -208,10 +211,8 @@ impl State {
             _ => {}
         }
 
-        self.add(event, &(&text, payload));
-        if let Some(data) = payload_of(activity) {
-            self.trace.tag(data);
-        }
+        let data = payload_of(activity);
+        self.add(RunEvent { trace: event, data, record: Some(number), file }, &(&text, payload));
     }
 
     /// Returns the text that announces the repeats of an `error_reply` fault. Only the fault's
@@ -252,9 +253,13 @@ impl State {
         self.trace.close(verdict);
     }
 
-    fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
-        event.incarnation = self.topology.get(event.node).map_or(0, |machine| machine.incarnation);
+    fn add(&mut self, mut event: RunEvent, about: &impl Hash) {
+        event.incarnation = self.incarnation(event.node);
         self.trace.push(event, about);
+    }
+
+    fn incarnation(&self, node: NodeId) -> Incarnation {
+        self.topology.get(node).map_or(0, |machine| machine.incarnation)
     }
 }
 
@@ -282,7 +287,6 @@ fn payload_of(activity: Activity) -> Option<EventData> {
         Activity::Create => EventData::Syscall(Syscall::Create),
         Activity::Rename => EventData::Syscall(Syscall::Rename),
         Activity::Unlink => EventData::Syscall(Syscall::Unlink),
-        Activity::Send => EventData::Syscall(Syscall::Send),
         Activity::Hold => EventData::Meaning(Meaning::Preemption),
         _ => return None,
     })

@@ -5,16 +5,14 @@ use crate::execution::state::trace::RunEvent;
 use world::{EventKind, TraceEvent};
 
 /// Merges consecutive writes and syncs of one file, from one source line, into a single event.
-/// Each write and each sync comes with its file.
-pub(in crate::execution) fn merge_repeats(events: Vec<(RunEvent, Option<&str>)>) -> Vec<RunEvent> {
+pub(in crate::execution) fn merge_repeats(events: &[RunEvent]) -> Vec<RunEvent> {
     let mut merged = Vec::new();
-    for run in events.chunk_by(|a, b| a.0.node == b.0.node && a.1 == b.1 && a.0.site == b.0.site) {
-        let events = run.iter().map(|(event, _)| event);
-        let [_, _, .., (last, Some(file))] = run else {
-            merged.extend(events.cloned());
+    for run in events.chunk_by(|a, b| a.node == b.node && a.file == b.file && a.site == b.site) {
+        let [_, _, .., last @ RunEvent { file: Some(file), .. }] = run else {
+            merged.extend_from_slice(run);
             continue;
         };
-        let writes = events.filter(|event| event.what == EventKind::Persist).count();
+        let writes = run.iter().filter(|event| event.what == EventKind::Persist).count();
         let synced = if last.what == EventKind::Force { " and syncs it" } else { "" };
         let text = format!("{file} {writes} times{synced}");
         let mut event = TraceEvent { what: EventKind::Persist, text, ..last.trace.clone() };
@@ -29,11 +27,11 @@ fn repeated_writes_from_one_line_are_merged() {
     let event = |node, what, text: &str, line: &str| {
         let mut event = TraceEvent::new(0, node::NodeId(node), what, text);
         event.set_site(line);
-        (event.into(), Some("db"))
+        RunEvent { file: Some("db".to_owned()), ..event.into() }
     };
     let write = |node, line| event(node, EventKind::Persist, "9 bytes to db", line);
     let sync = |node, line| event(node, EventKind::Force, "db", line);
-    let events = vec![
+    let events = [
         write(0, "a:1"),
         sync(0, "a:1"),
         write(0, "a:2"),
@@ -42,7 +40,7 @@ fn repeated_writes_from_one_line_are_merged() {
         write(1, "a:2"),
     ];
     let texts: Vec<String> =
-        merge_repeats(events).into_iter().map(|event| event.trace.text).collect();
+        merge_repeats(&events).into_iter().map(|event| event.trace.text).collect();
     let expected =
         ["9 bytes to db · a:1", "db · a:1", "db 2 times and syncs it · a:2", "9 bytes to db · a:2"];
     assert_eq!(texts, expected);
