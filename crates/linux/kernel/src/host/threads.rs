@@ -360,15 +360,10 @@ pub(super) unsafe fn create(
     let mut simulation = inside.lock();
     let own = (simulation.machine(), simulation.threads[current()].image);
     let (machine, image) = SPAWN_ON.take().unwrap_or(own);
-    let thread = simulation.kernel.spawn(machine);
-    if machine == simulation.machine() {
-        simulation.kernel.inherit(current(), thread);
-    }
-    simulation.threads.resize_with(thread + 1, RealThread::default);
-    simulation.threads[thread].image = image;
-
-    let gate = simulation.threads[thread].gate.clone();
-    let launch = Box::into_raw(Box::new(Launch { thread, gate, routine, argument }));
+    // The kernel learns of the thread only once that exists. A new thread first waits for its turn.
+    let thread = simulation.kernel.scheduler.threads.len();
+    let gate = Arc::<Gate>::default();
+    let launch = Box::into_raw(Box::new(Launch { thread, gate: gate.clone(), routine, argument }));
     // SAFETY: the caller vouches for `handle` and `attributes`, and `run` expects this box.
     let create = || unsafe {
         real!(pthread_create(
@@ -378,11 +373,9 @@ pub(super) unsafe fn create(
     };
     let (error, fiber) =
         if fibers::are_on() { fibers::create(thread, create) } else { (create(), None) };
-    simulation.threads[thread].fiber = fiber.unwrap_or_default();
 
     // Invalid attributes fail on every host. Other errors depend on its load, and end the run.
     if error == libc::EINVAL {
-        simulation.kernel.kill_thread(thread);
         // SAFETY: no thread has started `run`, so the box is still ours.
         drop(unsafe { Box::from_raw(launch) });
         let is_counted = false;
@@ -396,7 +389,15 @@ pub(super) unsafe fn create(
 
     // SAFETY: `pthread_create` has just initialized it.
     let handle = unsafe { *handle };
-    simulation.threads[thread].handle = Some(handle);
+    assert_eq!(simulation.kernel.spawn(machine), thread, "the lock has been held since");
+    if machine == simulation.machine() {
+        simulation.kernel.inherit(current(), thread);
+    }
+    let fiber = fiber.unwrap_or_default();
+    simulation.threads.resize_with(thread, RealThread::default);
+    let real = RealThread { gate, fiber, handle: Some(handle), id: 0, call: None, image };
+    simulation.threads.push(real);
+
     let mut clock = 0;
     // SAFETY: the thread has not had a turn, so its handle is valid, and `clock` is local.
     unsafe { libc::pthread_getcpuclockid(handle, &raw mut clock) };

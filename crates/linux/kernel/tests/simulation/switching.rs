@@ -100,3 +100,23 @@ fn each_thread_has_its_own_locals_errno_and_panic() {
         assert_eq!(DROPPED.swap(0, Relaxed), 7);
     }
 }
+
+#[isolated::test]
+fn a_thread_stays_alone_after_the_creation_of_another_is_refused() {
+    let preemptions = |stack_size, real_threads| {
+        let run = || {
+            let machine = server();
+            control::set_schedule(machine, Schedule { one_in: 2, ..Schedule::default() });
+            run_on(machine, move || {
+                _ = std::thread::Builder::new().stack_size(stack_size).spawn(|| {});
+                (0..100).for_each(|_| drop(TcpListener::bind("0.0.0.0:7000").unwrap()));
+            });
+            control::preemptions().len()
+        };
+        kernel::simulate(config(real_threads), run).unwrap()
+    };
+    for real_threads in [false, true] {
+        assert_eq!(preemptions(usize::MAX, real_threads), 0);
+        assert_ne!(preemptions(1 << 20, real_threads), 0);
+    }
+}
