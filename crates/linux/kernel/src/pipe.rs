@@ -36,7 +36,6 @@ struct Side {
     opens: u32,
 }
 
-#[derive(Default)]
 pub(crate) struct Pipe {
     pages: VecDeque<Vec<u8>>,
     /// The number of bytes that have been read from the first page.
@@ -47,9 +46,24 @@ pub(crate) struct Pipe {
     /// Its inode, if it is named or has been looked up in `/proc`.
     pub(crate) inode: Option<Ino>,
     pub(crate) is_named: bool,
+    /// The mode that `fchmod` sets, if it has no name.
+    pub(crate) permissions: u32,
 }
 
 impl Pipe {
+    fn new() -> Self {
+        Self {
+            pages: VecDeque::new(),
+            consumed: 0,
+            max_pages: DEFAULT_PAGES,
+            readers: Side::default(),
+            writers: Side::default(),
+            inode: None,
+            is_named: false,
+            permissions: 0o600,
+        }
+    }
+
     /// Returns the number of unread bytes.
     pub(crate) fn unread(&self) -> usize {
         self.pages.iter().map(Vec::len).sum::<usize>() - self.consumed
@@ -88,7 +102,7 @@ impl Kernel {
     /// Creates a pipe, and returns the descriptors of its read end and its write end.
     pub(crate) fn open_pipe(&mut self, machine: Id, flags: i32) -> [i32; 2] {
         let pipe = self.descriptors.pipes.len();
-        self.descriptors.pipes.push(Pipe { max_pages: DEFAULT_PAGES, ..Pipe::default() });
+        self.descriptors.pipes.push(Pipe::new());
         [libc::O_RDONLY, libc::O_WRONLY].map(|mode| {
             let file = self.add_end(machine, pipe, flags | mode);
             self.descriptors.duplicate(file, machine, 0, flags & libc::O_CLOEXEC != 0)
@@ -98,7 +112,7 @@ impl Kernel {
     /// Returns the read end of a pipe whose writer never writes or closes.
     pub(crate) fn open_idle_pipe(&mut self, machine: Id) -> FileId {
         let pipe = self.descriptors.pipes.len();
-        self.descriptors.pipes.push(Pipe { max_pages: DEFAULT_PAGES, ..Pipe::default() });
+        self.descriptors.pipes.push(Pipe::new());
         self.add_end(machine, pipe, libc::O_WRONLY);
         self.add_end(machine, pipe, libc::O_RDONLY)
     }
@@ -112,8 +126,7 @@ impl Kernel {
     ) -> Result<FileId, Errno> {
         let pipes = &mut self.descriptors.pipes;
         let pipe = *self.descriptors.fifos.entry((machine, inode)).or_insert_with(|| {
-            let empty = Pipe { max_pages: DEFAULT_PAGES, ..Pipe::default() };
-            pipes.push(Pipe { inode: Some(inode), is_named: true, ..empty });
+            pipes.push(Pipe { inode: Some(inode), is_named: true, ..Pipe::new() });
             pipes.len() - 1
         });
         let is_unread = pipes[pipe].is_named && pipes[pipe].readers.files.is_empty();

@@ -6,7 +6,7 @@ use crate::descriptor::Kind;
 use crate::disk::PAGE;
 use crate::errno::{Errno, SysResult, fail};
 use crate::fs::{Body, LONG_AGO, Mount, VOLUME_MAJOR, VolumeId};
-use crate::id::Ino;
+use crate::id::{FileId, Ino};
 use crate::memory::{Addr, Plain, Timespec, plain};
 use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW};
 
@@ -135,6 +135,18 @@ fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
     }
 }
 
+/// Returns the permissions of a socket or an unnamed pipe, which have no inode to keep them.
+fn own_permissions<'a>(call: &'a mut Call<'_>, file: FileId) -> SysResult<Option<&'a mut u32>> {
+    Ok(match call.kernel.descriptors.file(file)?.kind {
+        Kind::Socket(socket) => Some(&mut call.kernel.net.common(socket).permissions),
+        Kind::Pipe(end) => {
+            let pipe = &mut call.kernel.descriptors.pipes[end.pipe];
+            (!pipe.is_named).then_some(&mut pipe.permissions)
+        }
+        _ => None,
+    })
+}
+
 fn descriptor_status(call: &mut Call<'_>, fd: i32) -> SysResult<Statx> {
     let file = call.kernel.descriptors.resolve(fd)?;
     if let Some(inode) = call.kernel.fifo_of(file) {
@@ -142,13 +154,10 @@ fn descriptor_status(call: &mut Call<'_>, fd: i32) -> SysResult<Statx> {
     }
     let own = call.kernel.credentials();
     let owner = Ownership { user: own.user.file, group: own.group.file };
+    let permissions = own_permissions(call, file)?.map_or(0o600, |own| *own);
     Ok(match &call.kernel.descriptors.file(file)?.kind {
         &Kind::Inode(handle) => inode_status(call, handle.inode),
-        kind @ &Kind::Socket(socket) => {
-            let mode = kind.mode() | call.kernel.net.common(socket).permissions;
-            anonymous_status(mode, kind.inode_number(file), owner)
-        }
-        kind => anonymous_status(kind.mode() | 0o600, kind.inode_number(file), owner),
+        kind => anonymous_status(kind.mode() | permissions, kind.inode_number(file), owner),
     })
 }
 
@@ -292,8 +301,8 @@ fn set_mode(call: &mut Call<'_>, inode: Ino, mode: u32) -> SysResult {
 
 pub(crate) fn fchmod(call: &mut Call<'_>, fd: i32, mode: u32) -> SysResult {
     let file = call.kernel.descriptors.resolve(fd)?;
-    if let Kind::Socket(socket) = call.kernel.descriptors.file(file)?.kind {
-        call.kernel.net.common(socket).permissions = mode & 0o7777;
+    if let Some(permissions) = own_permissions(call, file)? {
+        *permissions = mode & 0o7777;
         return Ok(0);
     }
     changeable(call, fd)?.map_or(Ok(0), |inode| set_mode(call, inode, mode))

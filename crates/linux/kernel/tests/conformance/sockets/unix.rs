@@ -1,6 +1,6 @@
 //! Unix domain sockets.
 
-use super::sys::{Name, own, pipe, socket, socketpair};
+use super::sys::{Fd, Name, own, pipe, socket, socketpair};
 use super::{compare, see};
 use libc::*;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
@@ -25,21 +25,36 @@ fn a_path_outlives_its_socket() {
     });
 }
 
+fn set_mode(fd: &Fd, mode: u32) -> i32 {
+    // SAFETY: the call takes no pointer.
+    unsafe { fchmod(fd.raw(), mode) }
+}
+
+fn mode_of(fd: &Fd) -> (i32, u32) {
+    // SAFETY: all zeros is a valid `stat`, which is all that the call writes.
+    unsafe {
+        let mut status: stat = std::mem::zeroed();
+        (fstat(fd.raw(), &raw mut status), status.st_mode)
+    }
+}
+
 #[isolated::test]
 fn a_name_gets_the_mode_that_its_socket_has_at_bind() {
     compare(|log, directory| {
         let path = directory.join("socket");
         let listener = socket(AF_UNIX, SOCK_STREAM).unwrap();
-        // SAFETY: the call takes no pointer.
-        let set_mode = |mode| unsafe { fchmod(listener.raw(), mode) };
-        // SAFETY: all zeros is a valid `stat`, which is all that the call writes.
-        let own_mode = || unsafe {
-            let mut status: stat = std::mem::zeroed();
-            (fstat(listener.raw(), &raw mut status), status.st_mode)
-        };
+        see!(log: mode_of(&listener), set_mode(&listener, 0o500), mode_of(&listener));
+        see!(log: listener.bind(&Name::unix(&path)), set_mode(&listener, 0o700));
+        see!(log: mode_of(&listener), path.metadata().unwrap().mode());
+    });
+}
 
-        see!(log: own_mode(), set_mode(0o500), own_mode(), listener.bind(&Name::unix(&path)));
-        see!(log: set_mode(0o700), own_mode(), path.metadata().unwrap().mode());
+#[isolated::test]
+fn the_ends_of_a_pipe_share_their_mode_and_those_of_a_socket_pair_do_not() {
+    compare(|log, _| {
+        for [one, other] in [pipe(0), socketpair(SOCK_STREAM)] {
+            see!(log: mode_of(&one), set_mode(&one, 0o640), mode_of(&one), mode_of(&other));
+        }
     });
 }
 
