@@ -14,12 +14,6 @@ pub(crate) struct TimerId {
     slot: usize,
 }
 
-impl TimerId {
-    fn is_before(self, other: Self) -> bool {
-        (self.at, self.order) < (other.at, other.order)
-    }
-}
-
 /// Pending timers, each with an event of type `E`.
 pub(crate) struct Timers<E> {
     /// The timer at position `n` fires before those at `2 * n + 1` and `2 * n + 2`.
@@ -105,13 +99,13 @@ impl<E> Timers<E> {
     fn settle(&mut self, mut position: usize, id: TimerId) {
         while position > 0
             && let parent = (position - 1) / 2
-            && id.is_before(self.heap[parent])
+            && id < self.heap[parent]
         {
             self.place(position, self.heap[parent]);
             position = parent;
         }
         while let Some(child) = self.earlier_child(position)
-            && self.heap[child].is_before(id)
+            && self.heap[child] < id
         {
             self.place(position, self.heap[child]);
             position = child;
@@ -123,7 +117,7 @@ impl<E> Timers<E> {
         let left = 2 * position + 1;
         match self.heap.get(left..)? {
             [] => None,
-            [first, second, ..] if second.is_before(*first) => Some(left + 1),
+            [first, second, ..] if second < first => Some(left + 1),
             _ => Some(left),
         }
     }
